@@ -6,7 +6,7 @@ import { sendFlood } from "./floods/send-flood.ts";
 import { stopTraffic } from "./traffic.ts";
 import { startVictim } from "./victims.ts";
 
-test.for(["filled-service", "filled-node"] as const)(
+test.for(["filled-service", "filled-public", "filled-node"] as const)(
   "every flood of a %s reaches its handler",
   async (kind, context) => {
     if (process.platform !== "linux") context.skip("the attacks need Linux");

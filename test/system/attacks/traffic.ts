@@ -73,18 +73,24 @@ export async function repeat(options: RequestOptions, body?: Buffer): Promise<vo
 /** A separate loopback address for each connection. */
 export const ownAddress = (index: number): string => `127.1.${index >> 7}.${1 + (index % 128)}`;
 
+/** A plain port, or a port with TLS and the protocol to negotiate. */
+export type Port = number | { readonly tlsPort: number; readonly protocol: "h2" | "http/1.1" };
+
 /** Keeps `count` connections open, and replaces each one that the server closes. */
 export function hold(
-  port: number,
+  to: Port,
   count: number,
   use: (socket: Socket, index: number) => void,
   addressOf = (_index: number): string => attackerAddress(),
 ): void {
   const signal = untilStop();
+  const port = typeof to === "number" ? to : to.tlsPort;
   const open = (index: number): void => {
     if (signal.aborted) return;
     const socket = connect({ host: HOST, port, localAddress: addressOf(index), signal }, () =>
-      use(socket, index),
+      typeof to === "number"
+        ? use(socket, index)
+        : overTls(socket, to.protocol, (secure) => use(secure, index)),
     );
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
@@ -92,7 +98,7 @@ export function hold(
 }
 
 /** Calls `use` after a TLS handshake on the socket. */
-export function overTls(socket: Socket, protocol: string, use: (secure: Socket) => void): void {
+function overTls(socket: Socket, protocol: string, use: (secure: Socket) => void): void {
   const secure = connectTls({ socket, ALPNProtocols: [protocol], rejectUnauthorized: false }, () =>
     use(secure),
   );

@@ -39,6 +39,7 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   // A limit would keep a flood from its handler.
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",
+  "filled-public": "--public discovery.test --admin-key keys --contact ops@example.com",
   node: "--enable-v2",
   "filled-node": "--enable-v2 --ui-write",
 };
@@ -58,7 +59,9 @@ export async function startVictim(
     ? startCluster(lab, quorate, flags, nodes)
     : startService(lab, quorate, flags));
   if (!kind.startsWith("filled-")) return running;
-  const facts = await (isNode ? fillNode : fillService)(running.victim);
+  const facts = await (isNode
+    ? fillNode(running.victim)
+    : fillService(running.victim, kind === "filled-public" ? 9 : 99));
   return { ...running, victim: { ...running.victim, facts } };
 }
 

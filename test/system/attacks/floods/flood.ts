@@ -2,10 +2,10 @@
 import type { Victim } from "../attack.ts";
 
 export interface Flood {
-  readonly target: "filled-service" | "filled-node";
+  readonly target: "filled-service" | "filled-public" | "filled-node";
   readonly protocol: "http" | "grpc" | "tcp" | "udp";
   /** The default is the client port, or the DNS port for `tcp` and `udp`. */
-  readonly port?: "peerPort" | "metricsPort";
+  readonly port?: "peerPort" | "metricsPort" | "tlsPort";
   /** An HTTP route as "METHOD /path?query", or the path of a gRPC method. */
   readonly route: string;
   /** A whole HTTP request, a gRPC message or a DNS query. @param n The request's number, from 0. */

@@ -1,6 +1,7 @@
 /** Sends a flood and counts the responses. The attacker shares the victim's cores, so it skips over response bodies. */
 import { createSocket } from "node:dgram";
-import { connect, type Socket } from "node:net";
+import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { RCODE } from "#discovery/dns/protocol.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
@@ -155,8 +156,13 @@ function overTcp(flood: Flood, victim: Victim, onStatus: Listener["onStatus"], i
 function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Channel, "socket" | "send"> {
   const port = victim[flood.port ?? (flood.protocol === "tcp" ? "dnsPort" : "port")];
   const address = { host: HOST, port, localAddress: attackerAddress(), noDelay: true };
+  const ALPNProtocols = [flood.protocol === "grpc" ? "h2" : "http/1.1"];
+  const dial = (options: TcpNetConnectOpts): Socket =>
+    flood.port === "tlsPort"
+      ? connectTls({ ...options, ALPNProtocols, rejectUnauthorized: false }).setNoDelay()
+      : connect(options);
   if (flood.protocol === "grpc") {
-    const socket = connect(address);
+    const socket = dial(address);
     const connection = new GrpcConnection(socket, "localhost");
     const call = (request: Uint8Array): void => {
       let isAnswered = false;
@@ -178,6 +184,6 @@ function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Chann
     read(SHARED_INPUT.subarray(0, length));
     return true;
   };
-  const socket = connect({ ...address, onread: { buffer: SHARED_INPUT, callback } });
+  const socket = dial({ ...address, onread: { buffer: SHARED_INPUT, callback } });
   return { socket, send: (requests) => socket.write(Buffer.concat(requests)) };
 }

@@ -18,7 +18,6 @@ const ADMIN = { headers: { Authorization: `Bearer ${ADMIN_KEY}` } };
 const SESSION = {
   headers: { Cookie: (await startSession(undefined, "admin", ADMIN_KEY)).replace(/;.*/, "") },
 };
-const ZONE = "discovery.internal";
 const TOKENS = 300;
 const NO_TOKEN = "0".repeat(32);
 const DECLARED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).join("&");
@@ -26,8 +25,9 @@ const DECLARED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).
 const ROUTES: HttpTable = [
   ["GET /new?size=3"],
   ["PUT /new"],
-  ["POST /new", { headers: { "Idempotency-Key": "flood".repeat(8) } }],
+  ["POST /new", { variant: "idempotent", headers: { "Idempotency-Key": "flood".repeat(8) } }],
   ["POST /new", { body: `size=3&label=flood&${DECLARED}` }],
+  ["POST /new", { variant: "invalid escapes", body: "%ff&".repeat(16_000), refusal: 400 }],
   ["GET /new", PAGE],
   ["GET /health"],
   ["GET /readyz"],
@@ -48,6 +48,15 @@ const ROUTES: HttpTable = [
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
   [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, refusal: 404 }],
   ["GET /admin", { refusal: 401 }],
+  ["GET /admin", { ...SESSION, variant: "overview" }],
+  [
+    "GET /admin",
+    {
+      variant: "hostile cookie",
+      headers: { Cookie: `quorate-console=${"%ffa".repeat(3900)}` },
+      refusal: 401,
+    },
+  ],
   ["POST /admin/sign-in", { headers: { "Sec-Fetch-Site": "same-origin" }, body: "key={n}", refusal: 401 }],
   ["GET /admin/list?deleted", SESSION],
   ["GET /admin/token?extended&id={n}", { ...SESSION, refusal: 404 }],
@@ -106,7 +115,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpen
 /** OPT is a record that no question may ask for. */
 const QUESTION_TYPES = Object.keys(TYPE).filter((type) => type !== "OPT");
 
-export const SERVICE_FLOODS: Floods = {
+const UNLIMITED: Floods = {
   ...httpFloods("filled-service", "service http", ROUTES),
   ...Object.fromEntries(
     Object.entries(CALLS).map(([route, call]): [string, Flood] => [
@@ -124,20 +133,43 @@ export const SERVICE_FLOODS: Floods = {
   ),
 };
 
+/** The statuses with which `--public` refuses custom tokens and zone transfers. */
+const PUBLIC_REFUSALS: Readonly<Record<string, number>> = {
+  "service http PUT /v2/keys/flood/{n}/_config/size": 404,
+  ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),
+};
+
+/** Each flood also goes to a service with the limits of `--public`, through the ports that strangers reach. */
+export const SERVICE_FLOODS: Floods = {
+  ...UNLIMITED,
+  ...Object.fromEntries(
+    Object.entries(UNLIMITED).map(([name, flood]): [string, Flood] => [
+      name.replace("service", "public"),
+      {
+        ...flood,
+        target: "filled-public",
+        ...((flood.protocol === "http" || flood.protocol === "grpc") && { port: "tlsPort" }),
+        refusal: PUBLIC_REFUSALS[name] ?? flood.refusal,
+      },
+    ]),
+  ),
+};
+
 function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
   const isTransfer = type.endsWith("XFR");
-  const nameOf = ({ facts: { domain } }: Victim, n: number): string => {
-    if (type === "unknown names") return `_etcd-server._tcp.${String(n).padStart(32, "0")}.${ZONE}`;
-    if (isTransfer || type === "SOA" || type === "NS") return ZONE;
+  const nameOf = ({ facts: { domain, zone = "" } }: Victim, n: number): string => {
+    if (type === "unknown names") return `_etcd-server._tcp.${String(n).padStart(32, "0")}.${zone}`;
+    if (isTransfer || type === "SOA" || type === "NS") return zone;
     return type === "SRV" || type === "ANY" ? `_etcd-server._tcp.${domain}` : `${domain}`;
   };
+  const soaOf = ({ facts: { zone = "" } }: Victim) =>
+    ({ type: "SOA", name: zone, data: { mname: zone, rname: zone, serial: 1 } }) as const;
   const request = (victim: Victim, n: number): Buffer =>
     (protocol === "tcp" ? streamEncode : encode)({
       type: "query",
       id: 1,
       questions: [{ type: (type in TYPE ? type : "SRV") as "SRV", name: nameOf(victim, n) }],
-      authorities:
-        type === "IXFR" ? [{ type: "SOA", name: ZONE, data: { mname: ZONE, rname: ZONE, serial: 1 } }] : [],
+      authorities: type === "IXFR" ? [soaOf(victim)] : [],
     });
   const refusal =
     type === "unknown names"
@@ -149,9 +181,9 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
 }
 
 /** Creates many small tokens, a large one, a signed one, and empty ones for registrations. */
-export async function fillService({ port }: Victim): Promise<Facts> {
+export async function fillService({ port }: Victim, maxSize: number): Promise<Facts> {
   for (let at = 0; at < TOKENS; at += 20)
-    await Promise.all(Array.from({ length: 20 }, () => sendOk({ port, path: `/new?size=3&${DECLARED}` })));
+    await Promise.all(Array.from({ length: 20 }, () => newToken(port, 3, `&${DECLARED}`)));
   const token = await newLargeToken(port, 9, 32);
   const key = new TokenKey();
   const time = Date.now();
@@ -159,13 +191,15 @@ export async function fillService({ port }: Victim): Promise<Facts> {
     key.sign({ purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
   );
   await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
+  const domain = await domainOf(port, token);
   return {
     token,
-    domain: await domainOf(port, token),
+    domain,
+    zone: domain.slice(domain.indexOf(".") + 1),
     signed: key.token,
     descriptor,
     open: await newToken(port, 3),
-    forHttp: await newToken(port, 99),
-    forGrpc: await newToken(port, 99),
+    forHttp: await newToken(port, maxSize),
+    forGrpc: await newToken(port, maxSize),
   };
 }
