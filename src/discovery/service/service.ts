@@ -411,7 +411,13 @@ class DiscoveryService implements Discovery {
 
   async *all(): AsyncIterable<Cluster> {
     const now = this.#now();
-    for await (const cluster of this.#registry.all()) if (!isExpired(cluster, now)) yield cluster;
+    try {
+      for await (const cluster of this.#registry.all()) if (!isExpired(cluster, now)) yield cluster;
+    } catch (error) {
+      // A long reading may outlast the registry.
+      this.#refuseWhenClosing();
+      throw error;
+    }
   }
 
   list(query: TokenQuery): Promise<ClusterPage> {

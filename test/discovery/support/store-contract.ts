@@ -250,7 +250,8 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         ...clusters.slice(0, -1).map((each) => retire(each, NOW)),
       ];
       await store.commit(changes, 1000);
-      expect(await store.search(0, {})).toEqual({ clusters: [], until: 201 });
+      expect(await store.search(0, { limit: 1 })).toEqual({ clusters: [], until: 201 });
+      expect(await store.search(0, {})).toEqual({ clusters: [], until: 51 });
       expect(await everything()).toEqual(clusters.slice(-1));
     });
 

@@ -7,6 +7,7 @@ import { type Cluster, isSealed, type Token } from "#discovery/rules/cluster.ts"
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
+import { hasCode } from "#lib/errors.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { problemOf } from "../token-summary.ts";
@@ -24,7 +25,7 @@ export interface CatalogQuery {
 }
 
 const IDLE_MS = 3_600_000;
-/** A request waits this long for the first reading, and then uses the tokens that have been read. */
+/** Requests wait this long after the start of the first reading, and then use the tokens that have been read. */
 const PATIENCE_MS = 1000;
 /** Faults come first, then clusters that wait for members, then all others. */
 const RANKS = { fault: "0", incomplete: "1", unused: "2" };
@@ -49,6 +50,7 @@ export class TokenCatalog {
   /** The tokens that changed during the first reading, which may still yield an older state. */
   #changed: Set<Token> | undefined = new Set();
   readonly #reading: Promise<void>;
+  readonly #patience = sleep(PATIENCE_MS, undefined, { ref: false });
   readonly #unsubscribe: () => void;
   readonly #idle = setTimeout(() => this.#close(), IDLE_MS).unref();
 
@@ -63,7 +65,7 @@ export class TokenCatalog {
     );
     this.#reading = this.#read(discovery.all());
     this.#reading.catch((error: unknown) => {
-      logFailure(logger, "reading of the tokens for the console", error);
+      if (!hasCode(error, "stopping")) logFailure(logger, "reading of the tokens for the console", error);
       this.#close();
     });
   }
@@ -106,7 +108,7 @@ export class TokenCatalog {
 
   async #use(): Promise<void> {
     this.#idle.refresh();
-    if (!this.isComplete) await Promise.race([this.#reading, sleep(PATIENCE_MS, undefined, { ref: false })]);
+    if (!this.isComplete) await Promise.race([this.#reading, this.#patience]);
   }
 
   async #read(clusters: AsyncIterable<Cluster>): Promise<void> {

@@ -37,6 +37,7 @@ export interface ClusterRow {
 }
 
 export interface MemberRow {
+  readonly cluster: number;
   readonly created_index: number;
   readonly member_id: string;
   readonly value: string;
@@ -51,6 +52,7 @@ export interface MemberRow {
 }
 
 export interface RemovedRow {
+  readonly cluster: number;
   readonly removed_index: number;
   readonly client: string | null;
   readonly member_id: string;

@@ -7,6 +7,8 @@ import type { ClusterRow } from "./sqlite-rows.ts";
 
 /** The rows that one call examines. Tombstones count, so that a long run of them cannot block the service. */
 const WINDOW_ROWS = 200;
+/** The same for a walk, which loads every row and runs outside the lanes. */
+const WALK_ROWS = 50;
 
 /** `until` is the last examined index, or undefined at the end of the table. */
 export type SqliteSearch = (
@@ -17,8 +19,8 @@ export type SqliteSearch = (
 export function prepareSearch(db: Database.Database): SqliteSearch {
   db.function("token_hash", (token: Token) => tokenHash(token));
   const windowEnd = db
-    .prepare<[number], number>(
-      `SELECT created_index FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1 OFFSET ${WINDOW_ROWS - 1}`,
+    .prepare<[number, number], number>(
+      "SELECT created_index FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1 OFFSET ?",
     )
     .pluck();
   const candidates = db.prepare<[object], ClusterRow>(
@@ -30,8 +32,8 @@ export function prepareSearch(db: Database.Database): SqliteSearch {
        AND (:hash IS NULL OR token_hash(token) = :hash)
      ORDER BY created_index`,
   );
-  return (after, { label = null, createdBy = null, state = null, hash = null, refused }) => {
-    const until = windowEnd.get(after);
+  return (after, { label = null, createdBy = null, state = null, hash = null, refused, limit }) => {
+    const until = windowEnd.get(after, (limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
     const end = until ?? Number.MAX_SAFE_INTEGER;
     return {
       rows: candidates.all({ after, end, label, createdBy, state, hash, refused: refused ? 1 : 0 }),

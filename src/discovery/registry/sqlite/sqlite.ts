@@ -2,11 +2,12 @@
  * The embedded store: one SQLite file, locked by one process. In WAL mode with full sync, a batch costs one fsync and
  * survives a power cut. All work is synchronous. Methods return promises only because `Store` requires them.
  */
+
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
 import type { Cluster, Member, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import { assert } from "#lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Change, RejectedChangeError, type Store, type StoreStats } from "../store.ts";
@@ -15,6 +16,7 @@ import { toEnvironmentError } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import {
   type ClusterRow,
+  type MemberRow,
   reverseLabels,
   toCluster,
   toMember,
@@ -392,24 +394,37 @@ export class SqliteStore implements Store {
     this.#sql.setTombstone.run(reason, at, forgetAt, cluster.createdIndex);
   }
 
-  /** Loads clusters until the page has PAGE_MEMBERS members. */
+  /** Loads clusters until the page has PAGE_MEMBERS members. A query for each cluster would take ten times as long. */
   #loadPage(rows: readonly ClusterRow[]): readonly Cluster[] {
-    const clusters: Cluster[] = [];
-    let members = 0;
-    for (const row of rows) {
-      if (members >= PAGE_MEMBERS) break;
-      const cluster = this.#loadCluster(row);
-      members += cluster.members.length + (row.signed?.length ?? 0) / MEMBER_LENGTH;
-      clusters.push(cluster);
+    const listOf = (some: readonly ClusterRow[]): string =>
+      JSON.stringify(some.map((it) => it.created_index));
+    const memberRows: MemberRow[] = [];
+    for (const row of this.#sql.members.iterate(listOf(rows))) {
+      if (memberRows.length >= PAGE_MEMBERS && row.cluster !== memberRows.at(-1)?.cluster) break;
+      memberRows.push(row);
     }
-    return clusters;
+    const members = Map.groupBy(memberRows, (it) => it.cluster);
+    let count = 0;
+    const page = rows.filter(({ created_index: index, signed }) => {
+      const fits = count < PAGE_MEMBERS;
+      count += (members.get(index)?.length ?? 0) + (signed?.length ?? 0) / MEMBER_LENGTH;
+      return fits;
+    });
+    const removed = Map.groupBy(this.#sql.removed.all(listOf(page)), (it) => it.cluster);
+    return page.map((row) =>
+      toCluster(
+        row,
+        (members.get(row.created_index) ?? [])
+          .map(toMember)
+          .toSorted((a, b) => a.createdIndex - b.createdIndex),
+        (removed.get(row.created_index) ?? [])
+          .map(toRemoved)
+          .toSorted((a, b) => a.removedIndex - b.removedIndex),
+      ),
+    );
   }
 
   #loadCluster(row: ClusterRow): Cluster {
-    return toCluster(
-      row,
-      this.#sql.members.all(row.created_index).map(toMember),
-      this.#sql.removed.all(row.created_index).map(toRemoved),
-    );
+    return must(this.#loadPage([row])[0], () => "a page lacks its first cluster");
   }
 }

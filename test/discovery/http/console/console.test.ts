@@ -9,7 +9,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { connectionFrom, form, openHarness } from "../harness.ts";
 
@@ -264,4 +264,22 @@ test("the catalog keeps a deletion that overtakes its first reading, and closes 
   expect(tokens).toEqual([clusters[0]?.token]);
   subscriber?.[1]?.onReset?.();
   expect(catalog.isClosed).toBe(true);
+});
+
+test("stopping the service during the catalog's first reading logs no failure", async () => {
+  const { discovery } = await open();
+  await Promise.all(Array.from({ length: 60 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  const logged: string[] = [];
+  const all = async function* () {
+    for await (const cluster of discovery.all()) {
+      await discovery.close();
+      yield cluster;
+    }
+  };
+  const catalog = new TokenCatalog(
+    { all, onChange: () => () => undefined },
+    createLogger("debug", (line) => logged.push(line)),
+  );
+  await expect.poll(() => catalog.isClosed || catalog.isComplete).toBe(true);
+  expect(logged).toEqual([]);
 });
