@@ -2,7 +2,8 @@
  * Response rate limiting (RRL, as in BIND and Knot) for UDP, where source addresses can be forged.
  *
  * A network over its limit gets empty truncated replies. They amplify nothing, and a real client retries over TCP at
- * once. BIND drops every second reply instead, which makes Go's resolver wait 5 s.
+ * once. BIND drops every second reply instead, which makes Go's resolver wait 5 s. We drop replies only in a
+ * flood that would delay other networks (truncation-budget.ts).
  *
  * Each network has a token bucket, stored as the time at which it is full again. Threads share the table without locks,
  * so a race may allow one extra reply.

@@ -20,6 +20,7 @@ import { networkOf } from "./rate-limit.ts";
 import { RecordCache } from "./record-cache.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
+import { TruncationBudget } from "./truncation-budget.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 
 /** A zone transfer builds the records of this many clusters at a time. */
@@ -68,6 +69,7 @@ export class Responder {
   readonly #answers: AnswerCache;
   readonly #records = new RecordCache();
   readonly #queues = new LookupQueues();
+  readonly #truncations = new TruncationBudget();
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
@@ -200,7 +202,7 @@ export class Responder {
     if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
     // The address may be forged, so its owner must still be able to ask over TCP.
     if (network !== undefined && this.#queues.isFull(network))
-      return bareReply(query, message, RCODE.NOERROR, FLAG.TC);
+      return this.#truncations.take() ? bareReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
     if (this.#pending >= PENDING_MAX) return bareReply(query, message, RCODE.SERVFAIL);
     this.#pending++;
     const lookUp = (): Promise<LookupOutcome> =>

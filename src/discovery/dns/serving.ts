@@ -9,6 +9,7 @@ import { type RateTable, ResponseRateLimiter } from "./rate-limit.ts";
 import { bareReply, type DnsReply } from "./reply.ts";
 import type { Responder, Transport } from "./responder.ts";
 import { type UdpHandler, UdpServer } from "./server-udp.ts";
+import { TruncationBudget } from "./truncation-budget.ts";
 
 export interface RateSettings {
   /** UDP replies per second for each client network. 0 disables the limit. */
@@ -111,14 +112,15 @@ export async function serveUdp(
   return { stats: [stats], close };
 }
 
-function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
+export function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
   const limiter = rate.perSecond === 0 ? undefined : new ResponseRateLimiter(rate.perSecond, rate.table);
+  const truncations = new TruncationBudget();
   return (query, from) => {
     stats[STAT.queries] = (stats[STAT.queries] ?? 0) + 1;
     // Only the wall clock is the same in all threads.
     if (limiter === undefined || limiter.allow(from, Date.now())) return respond(query, "udp", from);
     stats[STAT.rateLimited] = (stats[STAT.rateLimited] ?? 0) + 1;
-    return truncated(query);
+    return truncations.take() ? truncated(query) : undefined;
   };
 }
 

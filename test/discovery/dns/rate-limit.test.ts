@@ -1,5 +1,7 @@
-import { describe, expect, test } from "vitest";
+import { encode } from "dns-packet";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createRateTable, networkOf, ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
+import { createStats, rateLimited } from "#discovery/dns/serving.ts";
 
 const limiterOf = (perSecond: number, places?: number): ResponseRateLimiter =>
   new ResponseRateLimiter(perSecond, createRateTable(1, places));
@@ -77,4 +79,16 @@ describe("networkOf", () => {
   ])("maps %s to %s", (address, network) => {
     expect(networkOf(address)).toBe(network);
   });
+});
+
+test("a flood gets only 5,000 truncated replies a second, and other networks still get their answers", () => {
+  vi.useFakeTimers({ toFake: ["performance", "Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const [query, answer] = [encode({ questions: [{ type: "NS", name: "a.test" }] }), Buffer.from("answer")];
+  const handle = rateLimited(() => answer, { perSecond: 1, table: createRateTable(1) }, createStats());
+  const replies = () => Array.from({ length: 1000 }, () => handle(query, "10.0.0.1")).filter(Boolean).length;
+  expect(replies()).toBe(1 + 500);
+  expect(handle(query, "10.0.1.1")).toBe(answer);
+  vi.advanceTimersByTime(50);
+  expect(replies()).toBe(250);
 });

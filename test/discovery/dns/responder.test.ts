@@ -209,7 +209,9 @@ describe("when the registry cannot be read", () => {
     expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
-  test("a network's backlog of lookups does not delay other networks, and its excess is sent to TCP", async () => {
+  test("a network's backlog of lookups does not delay other networks, and its excess is sent to TCP or dropped", async () => {
+    vi.useFakeTimers({ toFake: ["performance"] });
+    onTestFinished(() => void vi.useRealTimers());
     const { discovery, responder } = setUp();
     const gate = Promise.withResolvers<void>();
     discovery.gate = gate.promise;
@@ -219,6 +221,9 @@ describe("when the registry cannot be read", () => {
     expect(await from("192.0.2.1", "excess")).toMatch(/^NOERROR.* tc/i);
     const other = from("198.51.100.1", "other");
     expect(discovery.reads).toHaveLength(5);
+    const excess = query({ name: `excess.${ZONE}`, type: "A" });
+    const replies = Array.from({ length: 600 }, () => responder.respond(excess, UDP, "192.0.2.1"));
+    expect(replies.filter((reply) => reply === undefined)).toHaveLength(101);
     gate.resolve();
     for (const reply of await Promise.all([other, ...flood])) expect(reply).toMatch(/^NXDOMAIN/);
     expect(await from("192.0.2.1", "excess")).toMatch(/^NXDOMAIN/);

@@ -88,7 +88,8 @@ function kindOf(
   { protocol, refusal, busy }: Flood,
   status: number | string,
 ): "accepted" | "shed" | undefined {
-  if (typeof status === "string") return undefined;
+  // REFUSED_STREAM is the response to a call beyond --client-limit.
+  if (typeof status === "string") return status === "stream reset (7)" ? "shed" : undefined;
   if (status === refusal || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
     return "accepted";
   return status === busy || SHED[protocol].includes(status) ? "shed" : undefined;

@@ -1,0 +1,14 @@
+/** Limits the truncated replies to flooding networks. Sending is most of a query's cost, and would delay other networks. */
+import { TokenBucket } from "#lib/limits/token-bucket.ts";
+
+const [BURST, PER_SECOND] = [500, 5000];
+
+export class TruncationBudget {
+  readonly #bucket = new TokenBucket(BURST, PER_SECOND, performance.now());
+
+  /** Returns false if the query must be dropped. */
+  take(): boolean {
+    const now = performance.now();
+    return this.#bucket.tokensAt(now) >= 1 && this.#bucket.take(now);
+  }
+}
