@@ -75,6 +75,7 @@ export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyO
 
 /** Returns a field as text: a list with commas, and nothing for an absent value. */
 export function textOf(value: unknown): string {
+  if (value instanceof Date && !Number.isNaN(value.getTime())) return value.toISOString();
   const safe = jsonSafe("", Array.isArray(value) ? value.map(textOf).join(",") : value);
   return typeof safe === "string" ? safe : (JSON.stringify(safe, jsonSafe) ?? "");
 }

@@ -41,10 +41,11 @@ test("a readable line has a level unless it is info, quotes values with spaces, 
     urls: ["a", "b"],
     why: "a b",
     none: undefined,
+    until: new Date(0),
     at: { x: 1 },
   };
   expect(timeless(prettyLine({ hasColor: false })("error", "main", "failed", fields))).toBe(
-    'TIME ERROR failed: one id=7 urls=a,b why="a b" at="{\\"x\\":1}"\n           two\n',
+    'TIME ERROR failed: one id=7 urls=a,b why="a b" until=1970-01-01T00:00:00.000Z at="{\\"x\\":1}"\n           two\n',
   );
 });
 
