@@ -7,6 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BACKUP_MUTANTS } from "#test/sim/backup/mutants.ts";
+import { HEALTH_MUTANTS } from "#test/sim/health/mutants.ts";
 import { HOSTILE_MUTANTS } from "#test/sim/hostile/mutants.ts";
 import { LEAVE_MUTANTS } from "#test/sim/join/leave-mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, type Mutant, NODE_MUTANTS, REGISTRY_MUTANTS } from "#test/sim/mutants.ts";
@@ -25,9 +26,9 @@ const COPIED = [
 ];
 
 /** A script that prints the first failing seed and its checker, if any seed fails. */
-const HUNT = `const { runSeed, runBackupSeed, runNodeSeed, runRegistrySeed, runJoinSeed, runHostileSeed, runRecoverySeed } = await import(process.argv[3]);
+const HUNT = `const { runSeed, runBackupSeed, runNodeSeed, runRegistrySeed, runJoinSeed, runHealthSeed, runHostileSeed, runRecoverySeed } = await import(process.argv[3]);
 for (let seed = 1; seed <= Number(process.argv[2]); seed++) {
-  const { failure } = await (runSeed ?? runBackupSeed ?? runNodeSeed ?? runRegistrySeed ?? runJoinSeed ?? runHostileSeed ?? runRecoverySeed)(seed);
+  const { failure } = await (runSeed ?? runBackupSeed ?? runNodeSeed ?? runRegistrySeed ?? runJoinSeed ?? runHealthSeed ?? runHostileSeed ?? runRecoverySeed)(seed);
   if (failure === undefined) continue;
   console.log(JSON.stringify({ seed, checker: failure.checker, message: failure.message }));
   break;
@@ -49,6 +50,7 @@ function simulatorOf(mutant: Mutant): string {
   if (BACKUP_MUTANTS.includes(mutant)) return "./test/sim/backup/run.ts";
   if (RECOVERY_MUTANTS.includes(mutant)) return "./test/sim/recovery/run.ts";
   if (HOSTILE_MUTANTS.includes(mutant)) return "./test/sim/hostile/run.ts";
+  if (HEALTH_MUTANTS.includes(mutant)) return "./test/sim/health/run.ts";
   if (mutant.name.startsWith("join:")) return "./test/sim/join/run.ts";
   if (REGISTRY_MUTANTS.includes(mutant)) return "./test/sim/registry/run.ts";
   return NODE_MUTANTS.includes(mutant) ? "./test/sim/node/run.ts" : "./test/sim/run.ts";
@@ -88,6 +90,7 @@ const chosen = [
   ...JOIN_MUTANTS,
   ...LEAVE_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...HEALTH_MUTANTS,
   ...HOSTILE_MUTANTS,
   ...RECOVERY_MUTANTS,
 ].filter(({ name }) => given.length === 0 || given.some((part) => name.includes(part)));

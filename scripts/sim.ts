@@ -8,6 +8,7 @@ import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { BACKUP_FAULTS, BACKUP_STATES, runBackupSeed } from "#test/sim/backup/run.ts";
 import { STATES } from "#test/sim/coverage.ts";
+import { HEALTH_FAULTS, HEALTH_STATES, runHealthSeed } from "#test/sim/health/run.ts";
 import { runHostileSeed } from "#test/sim/hostile/run.ts";
 import { HOSTILE_FAULTS, HOSTILE_STATES } from "#test/sim/hostile/world.ts";
 import { runJoinSeed } from "#test/sim/join/run.ts";
@@ -22,7 +23,7 @@ import { Report } from "#test/sim/report.ts";
 import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "join", "backup", "hostile", "recovery"] as const;
+const KINDS = ["core", "nodes", "registry", "join", "backup", "health", "hostile", "recovery"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -38,6 +39,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
   backup: { run: runBackupSeed, states: BACKUP_STATES, faults: BACKUP_FAULTS },
   recovery: { run: runRecoverySeed, states: RECOVERY_STATES, faults: RECOVERY_FAULTS },
+  health: { run: runHealthSeed, states: HEALTH_STATES, faults: HEALTH_FAULTS },
   hostile: { run: runHostileSeed, states: HOSTILE_STATES, faults: HOSTILE_FAULTS },
 };
 
@@ -50,7 +52,7 @@ function kindOf(name: string): Kind {
 const FLAGS = {
   "What to simulate": {
     of: list(
-      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, backups, or a service that lies",
+      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, backups, health reports, or a service that lies",
       {
         fallback: KINDS,
         placeholder: KINDS.join(","),

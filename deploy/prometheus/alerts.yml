@@ -83,6 +83,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot obtain a certificate: see its log for the reason"
 
+      - alert: ClustersDegraded
+        # Each front end counts all clusters.
+        expr: max by (job) (quorate_clusters{health="degraded"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "degraded clusters: {{ $value }}; see the reasons in quorate token list or at /admin"
+
+      - alert: ClustersSilent
+        expr: max by (job) (quorate_clusters{health="silent"}) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "clusters that have stopped reporting: {{ $value }}; find them with quorate token list, and check their members or delete their tokens"
+
   # These metrics exist only with --store etcd. Conflicts have no alert, because members that start together cause them.
   - name: quorate-store
     rules:

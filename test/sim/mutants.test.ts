@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BACKUP_MUTANTS } from "./backup/mutants.ts";
+import { HEALTH_MUTANTS } from "./health/mutants.ts";
 import { HOSTILE_MUTANTS } from "./hostile/mutants.ts";
 import { LEAVE_MUTANTS } from "./join/leave-mutants.ts";
 import { JOIN_MUTANTS, MUTANTS, NODE_MUTANTS, REGISTRY_MUTANTS } from "./mutants.ts";
@@ -15,6 +16,7 @@ const all = [
   ...JOIN_MUTANTS,
   ...LEAVE_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...HEALTH_MUTANTS,
   ...HOSTILE_MUTANTS,
   ...RECOVERY_MUTANTS,
 ];

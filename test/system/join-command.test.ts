@@ -73,9 +73,7 @@ test.for(["open", "signed"])(
     await expect.poll(sideProcesses).toBe("0");
     rmSync(join(a.dataDir, "member/wal"), { recursive: true });
     const empty = await startAgain(lab, etcd, a, { flags: [] });
-    await empty.program.says(
-      kind === "open" ? /quorate adopt/ : /the cluster has no quorum, or is unreachable/,
-    );
+    await empty.program.says(kind === "open" ? /quorate adopt/ : /cannot reach the cluster/);
     expect(empty.program.output).not.toContain("starting etcd");
   },
 );

@@ -55,6 +55,11 @@ const SHARED = {
   registered: integer("number of registrations, or of reported voting members"),
   created_at: time("time of creation"),
   expires_at: optional(time("absent if the token never expires")),
+  health: optional({
+    ...text("absent until the cluster has reported"),
+    enum: ["healthy", "degraded", "silent"],
+  }),
+  checked_at: optional(time("time at which a member last checked the cluster")),
 };
 
 const STATUS: Fields<TokenStatus> = {
@@ -69,6 +74,8 @@ const STATUS: Fields<TokenStatus> = {
   domain: optional(text("value for etcd's --discovery-srv")),
   client_port: integer("port in the client SRV records"),
   cluster_id: optional(text("etcd's cluster ID in hex, if known")),
+  problems: optional(texts("why the cluster is not healthy, the worst first")),
+  last_backup_at: optional(time("time of the newest good backup")),
   signed: optional({ ...ref("SignedStatus"), description: "absent for an open token" }),
 };
 
@@ -78,7 +85,7 @@ const SUMMARY: Fields<TokenSummary> = {
   ...SHARED,
   created_by: optional(text("name of the key that created the token")),
   reported_at: optional(time("time of the last report")),
-  problem: optional(text("the reason why the cluster does not form")),
+  problem: optional(text("the reason why the cluster does not form, or is not healthy")),
 };
 
 export const SCHEMAS: Readonly<Record<string, Schema>> = {
@@ -92,6 +99,14 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     role: { ...text("a proxy registered after the cluster was full"), enum: ["member", "learner", "proxy"] },
     registered_at: optional(time("absent for a reported member")),
     from: optional(text("address that the registration came from")),
+    condition: optional({
+      ...text("at the last check; unknown while the cluster is silent"),
+      enum: ["leader", "follower", "learner", "no-leader", "unreachable", "unknown"],
+    }),
+    version: optional(text("etcd version")),
+    db_bytes: optional(integer("size of its database")),
+    alarms: optional(texts("the alarms that it has raised")),
+    certificate_expires_at: optional(time("end of its peer or server certificate, whichever is first")),
   }),
   WaitingMember: object<TokenStatus["waiting"][number]>({
     name: text("the member's name"),

@@ -28,6 +28,8 @@ const SHARED = {
   created_at: text,
   label: optionalText,
   expires_at: optionalText,
+  health: optionalText,
+  checked_at: optionalText,
 };
 
 const SUMMARY = {
@@ -48,6 +50,11 @@ const MEMBER = objectWith<StatusMember>({
   client_urls: optional(listOf(text)),
   registered_at: optionalText,
   from: optionalText,
+  condition: optionalText,
+  version: optionalText,
+  db_bytes: optional(Number.isInteger),
+  alarms: optional(listOf(text)),
+  certificate_expires_at: optionalText,
 });
 
 const SIGNED = objectWith<StatusSigned>({
@@ -69,6 +76,8 @@ const STATUS = {
   domain: optionalText,
   client_port: Number.isInteger,
   cluster_id: optionalText,
+  problems: optional(listOf(text)),
+  last_backup_at: optionalText,
   signed: optional(SIGNED),
 };
 

@@ -1,5 +1,5 @@
 /** Keeps a signed token up to date for as long as a member runs. */
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { sameMembers } from "#wire/signed/messages.ts";
 import type { ClusterView } from "./next-report.ts";
@@ -11,6 +11,8 @@ const LOOK_MS = 2000;
 const CHECK_MS = 20_000;
 /** How long a follower leaves a report to the leader, which may run without a reporter. Also the delay of a retry. */
 const GRACE_MS = 6000;
+/** How long a follower leaves a regular report to the leader, which first has to read the token. */
+const DUE_GRACE_MS = 2 * CHECK_MS;
 /** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
 const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
@@ -23,20 +25,38 @@ export async function keepReporting(
   logger: Logger,
 ): Promise<never> {
   const failures = new FailureLog(logger);
+  const { memory, watch } = reporter;
+  const readCluster = (): Promise<ClusterView> =>
+    reporter.readCluster().catch(async (error: unknown) => {
+      const view =
+        hasCode(error, "cluster_unavailable") && memory.report && (await watch?.outage(memory.report));
+      if (!view) throw error;
+      return view;
+    });
   let seen: ClusterView | undefined;
-  let [checkAt, pausedUntil, isOverdue] = [0, 0, false];
+  let [checkAt, pausedUntil, isOverdue, hadNews] = [0, 0, false, false];
   for (let now = 0; ; now += LOOK_MS) {
     try {
-      const view = await reporter.readCluster();
+      watch?.advance(now);
+      const view = await readCluster();
       const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
       seen = view;
-      if (now >= pausedUntil && (hasChanged || now >= checkAt)) {
+      if (memory.report !== undefined) await watch?.observe(view, memory.report);
+      const hasNews = memory.report !== undefined && watch?.hasNews(memory.report) === true;
+      const isFresh = hasChanged || (hasNews && !hadNews);
+      hadNews = hasNews;
+      if (now >= pausedUntil && (isFresh || now >= checkAt)) {
         checkAt = now + CHECK_MS;
-        const outcome = await reportCluster(reporter, view.isLeader || (isOverdue && !hasChanged));
+        const outcome = await reportCluster(
+          { ...reporter, readCluster },
+          view.isLeader || (isOverdue && !isFresh),
+        );
         if (outcome === "sent") logger.info("reported the members to the discovery service");
-        isOverdue = outcome === "needed";
-        if (isOverdue) checkAt = now + GRACE_MS;
-        else failures.end();
+        if (outcome === "sent" && hasNews) watch?.spend();
+        isOverdue = outcome === "needed" || outcome === "due";
+        hadNews &&= isOverdue;
+        if (isOverdue) checkAt = now + (outcome === "due" ? DUE_GRACE_MS : GRACE_MS);
+        else if (!view.isOutage) failures.end();
       }
     } catch (error) {
       if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;

@@ -2,6 +2,7 @@
 import {
   isNewer,
   type Report,
+  type ReportedAlarm,
   type ReportedMember,
   sameMembers,
   type TokenSettings,
@@ -14,6 +15,11 @@ export interface ClusterView {
   readonly members: readonly ReportedMember[];
   /** Also true if the user may not ask, so that some member reports at once. */
   readonly isLeader: boolean;
+  /** The leader's ID. Like the alarms, it is absent if the user may not ask. */
+  readonly leader?: string | undefined;
+  readonly alarms?: readonly ReportedAlarm[] | undefined;
+  /** Set if there is no quorum to ask. The members are then those of the last report. */
+  readonly isOutage?: boolean;
 }
 
 export type ReportContent = Omit<Report, "token" | "time">;

@@ -4,10 +4,12 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterView } from "./next-report.ts";
 
 const TIMEOUT_MS = 5000;
+/** Removed members can leave any number of alarms behind. */
+const ALARMS_MAX = 16;
 const ANY_KEY = rpc.newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 /**
@@ -28,6 +30,8 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       clusterId: formatId(header.clusterId),
       members: members.map(reportedMember),
       isLeader: status === undefined || status.leader === header.memberId,
+      leader: status?.leader ? formatId(status.leader) : undefined,
+      alarms: status?.errors.flatMap(alarmIn).slice(0, ALARMS_MAX),
     };
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
@@ -57,6 +61,12 @@ function ignoreDenial(error: unknown): undefined {
   ] as const;
   if (error instanceof EtcdError && denials.some((name) => error.is(name))) return undefined;
   throw error;
+}
+
+/** The status lists alarms as text. Unlike `Alarm`, it needs no entry in the Raft log. */
+function alarmIn(error: string): readonly ReportedAlarm[] {
+  const [, id = "0", type] = /^(?:memberID:(\d{1,20}) +)?alarm:([A-Z]{1,16}) *$/.exec(error) ?? [];
+  return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
 }
 
 function reportedMember({ id, name, peerUrls, clientUrls, isLearner }: rpc.Member): ReportedMember {

@@ -1,8 +1,8 @@
 /** Reports a cluster's members to its signed token. Any number of reporters may run at once. */
-import { hasCode, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
-import type { BackupResults } from "./backup-results.ts";
+import type { HealthWatch } from "./health-watch.ts";
 import { type ClusterView, isCurrent, nextReport } from "./next-report.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import type { SignedToken } from "./signed-token.ts";
@@ -15,7 +15,8 @@ export interface Reporter {
   /** Calls `readCluster` for one member, always the same. */
   readonly readCluster: () => Promise<ClusterView>;
   readonly memory: ReportMemory;
-  readonly backups?: BackupResults;
+  /** Without it, a report repeats the last health, with its old time. */
+  readonly watch?: HealthWatch;
 }
 
 /** A reporter that loses against others this often gives up. The winners have reported by then. */
@@ -24,11 +25,14 @@ const ATTEMPTS_MAX = 5;
 /**
  * Reads the token and then the members, so that a report with an outdated list loses against the newer one. It creates
  * a token that the service has lost, but not one that was deleted.
- * @param maySend With false, it only finds out whether a report is needed.
+ * @param maySend With false, it only finds out whether a report is `needed` for a change, or only `due`.
  * @throws RefusedError other_cluster if the token follows another cluster, or the errors of the reporter's parts.
  */
-export function reportCluster(reporter: Reporter, maySend = true): Promise<"current" | "needed" | "sent"> {
-  const { token, readCluster, memory } = reporter;
+export function reportCluster(
+  reporter: Reporter,
+  maySend = true,
+): Promise<"current" | "needed" | "due" | "sent"> {
+  const { token, readCluster, memory, watch } = reporter;
   return repeatIfStale(async () => {
     const state = await readIfKnown(token).catch((error: unknown) => {
       if (hasCode(error, "token_retired")) memory.keep("deleted");
@@ -49,11 +53,16 @@ export function reportCluster(reporter: Reporter, maySend = true): Promise<"curr
           'if this cluster has replaced that one, run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes`',
       );
     const next = nextReport(cluster, memory.report, state?.report, state?.descriptor);
-    if (isCurrent(state?.report, next) && !state?.isReportDue) return "current";
-    if (!maySend) return "needed";
+    const isShown = isCurrent(state?.report, next);
+    // The members that this machine remembers may be outdated, so they must not replace others.
+    if (cluster.isOutage && !isShown)
+      throw new EnvironmentError("cluster_unavailable", "the members cannot be read without a quorum");
+    await watch?.observe(cluster, next);
+    const hasChanged = !isShown || watch?.hasNews(next) === true;
+    if (!hasChanged && !state?.isReportDue) return "current";
+    if (!maySend) return hasChanged ? "needed" : "due";
     if (state === undefined) token.checkClock();
-    const time = Date.now();
-    const envelope = token.key.sign({ ...next, ...reporter.backups?.mergedWith(next, time), time });
+    const envelope = token.key.sign({ ...next, ...(await watch?.findings(cluster, next)), time: Date.now() });
     const report = verifyAs("report", token.key.token, envelope);
     await token.post(envelope).catch((error: unknown) => explainLoss(error, next));
     memory.keep(report);

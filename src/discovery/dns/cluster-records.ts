@@ -6,12 +6,14 @@
  */
 
 import ipaddr from "ipaddr.js";
+import { unhealthyMembers } from "#wire/signed/judge-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, type Scheme } from "../rules/cluster.ts";
 import type { RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, knownPeerUrls } from "../rules/peer-url.ts";
 import { currentMembers, currentVoters, isFollowed, wantedSizeOf } from "../rules/signed/current-members.ts";
+import { reportOf } from "../rules/signed/stored-messages.ts";
 import { isName } from "./name.ts";
 import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
 
@@ -86,6 +88,9 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
 
   const labels = labelsOf(members, peers, site);
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
+  // Clients get the unhealthy members only where they would otherwise get nothing, because the report may be outdated.
+  const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
+  const unhealthy = new Set(unhealthyMembers(reportOf(cluster)?.health));
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
@@ -95,13 +100,15 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
     const clientName = own.join() === forClients.join() ? ownName : clientNameOf(member, site);
     addSrv(services, "_etcd-server", servers, ownName);
-    addSrv(services, "_etcd-client", clients, clientName);
+    addSrv(unhealthy.has(member.id) ? fallback : services, "_etcd-client", clients, clientName);
     if (isName(ownName)) addresses.push(...addressSets(ownName, ttl, own));
     if (clientName !== ownName && isName(clientName))
       addresses.push(...addressSets(clientName, ttl, forClients));
   }
   const srv = srvNames(site.origin, cluster.srvName).flatMap(([name, sources]): RRset[] => {
-    const set = sources.map((service) => services.get(service)).find((each) => each?.size !== 0);
+    const set = [services, fallback]
+      .flatMap((all) => sources.map((service) => all.get(service)))
+      .find((each) => each?.size !== 0);
     return set !== undefined && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
   });
   return [summary, ...srv, ...addresses];

@@ -2,10 +2,12 @@
 
 import { plural } from "#lib/plural.ts";
 import type { StatusMember, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
+import { conditionOf, type HealthVerdict } from "#wire/signed/judge-health.ts";
 import { type Cluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
 import {
   clusterIdOf,
   currentVoters,
+  healthOf,
   initialCluster,
   isFollowed,
   vacanciesOf,
@@ -36,6 +38,7 @@ export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Clust
   const voters = votersOf(cluster);
   const complete = initialCluster(cluster);
   const domain = domainOf?.(cluster) ?? cluster.domain;
+  const health = healthOf(cluster, Date.now());
   return {
     state: stateOf(cluster),
     label: cluster.label,
@@ -43,7 +46,7 @@ export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Clust
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
     missing: vacanciesOf(cluster),
-    members: membersOf(cluster),
+    members: membersOf(cluster, health),
     // A declared member is not waiting until it has registered.
     waiting: isSealed(cluster)
       ? []
@@ -58,6 +61,10 @@ export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Clust
     created_at: isoTime(cluster.createdAt),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
     cluster_id: clusterIdOf(cluster),
+    health: health?.state,
+    checked_at: optionalTime(health?.checkedAt),
+    problems: health?.problems.map(({ text }) => text),
+    last_backup_at: optionalTime(reportOf(cluster)?.lastBackup),
     signed: cluster.signed && signedOf(cluster),
   };
 }
@@ -66,17 +73,25 @@ export function registeredCount(cluster: Cluster): number {
   return (isFollowed(cluster) ? currentVoters(cluster) : cluster.members).length;
 }
 
-function membersOf(cluster: Cluster): StatusMember[] {
+function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusMember[] {
   const report = reportOf(cluster);
   if (report !== undefined)
-    return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => ({
-      id,
-      name,
-      peer_urls: peerUrls,
-      client_urls: clientUrls,
-      rank,
-      role: isLearner ? "learner" : "member",
-    }));
+    return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => {
+      const checked = report.health?.members.find((each) => each.id === id);
+      return {
+        id,
+        name,
+        peer_urls: peerUrls,
+        client_urls: clientUrls,
+        rank,
+        role: isLearner ? "learner" : "member",
+        condition: health?.state === "silent" ? "unknown" : conditionOf(report, id),
+        version: checked?.version,
+        db_bytes: checked?.dbBytes,
+        alarms: report.health?.alarms.flatMap(({ member, type }) => (member === id ? [type] : [])),
+        certificate_expires_at: optionalTime(checked?.certificate?.until),
+      };
+    });
   return withFinalIds(cluster).members.map((member, rank) => ({
     id: member.id,
     name: member.name,
@@ -98,12 +113,16 @@ function signedOf(cluster: Cluster): StatusSigned {
     found_until: descriptor?.foundUntil ? isoTime(descriptor.foundUntil) : undefined,
     generation: report?.generation,
     sequence: report?.sequence,
-    reported_at: reportedAt === undefined ? undefined : isoTime(reportedAt),
+    reported_at: optionalTime(reportedAt),
   };
 }
 
 function isoTime(ms: number): string {
   return new Date(ms).toISOString();
+}
+
+export function optionalTime(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : isoTime(ms);
 }
 
 export function summaryOf(cluster: Cluster): string {

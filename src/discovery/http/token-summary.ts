@@ -4,12 +4,13 @@ import { plural } from "#lib/plural.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
-import { isFollowed, vacanciesOf, wantedSizeOf } from "../rules/signed/current-members.ts";
+import { healthOf, wantedSizeOf } from "../rules/signed/current-members.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import { registeredCount } from "./status.ts";
+import { optionalTime, registeredCount } from "./status.ts";
 
 export function tokenSummary(cluster: Cluster): TokenSummary {
-  const reportedAt = cluster.signed?.reportedAt;
+  const now = Date.now();
+  const health = healthOf(cluster, now);
   return {
     hash: tokenHash(cluster.token),
     token: cluster.token,
@@ -18,20 +19,26 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
     state: stateOf(cluster),
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
-    reported_at: reportedAt === undefined ? undefined : new Date(reportedAt).toISOString(),
+    reported_at: optionalTime(cluster.signed?.reportedAt),
+    health: health?.state,
+    checked_at: optionalTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
     ...(cluster.expiresAt === undefined ? {} : { expires_at: new Date(cluster.expiresAt).toISOString() }),
-    problem: problemOf(cluster)?.text,
+    problem: problemOf(cluster, now)?.text,
   };
 }
 
 export interface Problem {
-  /** A `fault` is a machine that could not become a member. An `unused` token has no members yet. */
+  /** A `fault` is a machine that could not become a member, or an unhealthy cluster. An `unused` token has no members yet. */
   readonly kind: "fault" | "incomplete" | "unused";
   readonly text: string;
 }
 
-export function problemOf(cluster: Cluster): Problem | undefined {
+/** @param now Milliseconds since 1970. */
+export function problemOf(cluster: Cluster, now: number): Problem | undefined {
+  const health = healthOf(cluster, now);
+  const [worst] = health?.problems ?? [];
+  if (worst !== undefined && worst.kind !== "vacancy") return { kind: "fault", text: worst.text };
   const [refusal] = openRefusals(cluster);
   if (refusal !== undefined) {
     const { name, address, reason } = refusal;
@@ -41,10 +48,7 @@ export function problemOf(cluster: Cluster): Problem | undefined {
       text: `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`,
     };
   }
-  if (isFollowed(cluster))
-    return vacanciesOf(cluster) > 0
-      ? { kind: "incomplete", text: `waiting for ${plural(vacanciesOf(cluster), "machine")} to join` }
-      : undefined;
+  if (health !== undefined) return worst && { kind: "incomplete", text: worst.text };
   const late = cluster.members.length - cluster.size;
   if (late > 0)
     return { kind: "fault", text: `${plural(late, "machine")} registered after the cluster was full` };

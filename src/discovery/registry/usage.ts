@@ -3,6 +3,7 @@ import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { clientKey } from "#lib/limits/per-client-limit.ts";
 import type { TokenState } from "../rules/cluster-rules.ts";
 import { eachCharge } from "../rules/stored-size.ts";
+import { HealthTally } from "./health-tally.ts";
 
 /** A store's own measurement, in bytes. */
 export interface Space {
@@ -64,6 +65,8 @@ export class Tally {
 export abstract class Usage {
   /** The charges for the stored tokens. Each process counts them after its start, and then follows every change. */
   protected held = new Tally();
+  /** Counted together with `held`, which saves the metrics another reading of the registry. */
+  health = new HealthTally();
   /** Whether a change stores the whole token again, and the old version stays until a compaction. */
   abstract readonly keepsHistory: boolean;
   abstract readonly space: Space;
@@ -81,6 +84,7 @@ export abstract class Usage {
   wrote(_address: string, _bytes: number): void {}
 
   protected count(state: TokenState, sign: 1 | -1): void {
+    this.health.count(state, sign);
     if (state !== undefined)
       eachCharge(state, this.keepsHistory, (address, bytes) => this.held.add(address, sign * bytes));
   }

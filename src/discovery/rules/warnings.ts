@@ -8,6 +8,7 @@ import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { customLabelOf, isHostLabel } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
+import { reportOf } from "./signed/stored-messages.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
@@ -25,7 +26,9 @@ export function warningsOf(cluster: Cluster): readonly string[] {
 
 function findWarnings(cluster: Cluster): readonly string[] {
   const voters = (isFollowed(cluster) ? currentVoters(cluster) : votersOf(cluster)).map(withUrls);
+  const fault = reportOf(cluster)?.health?.healingFault;
   return [
+    ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
     ...sizeWarnings(wantedSizeOf(cluster)),
     ...nameWarnings(cluster, voters),
     ...schemeWarnings(voters),

@@ -1,6 +1,7 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
 
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
+import type { HealthCounts } from "../registry/health-tally.ts";
 import type { ClusterPage } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
 import type { Cluster, Member, MemberId, Token, Tombstone } from "../rules/cluster.ts";
@@ -102,6 +103,8 @@ export interface Discovery {
   /** @throws EnvironmentError if a registration could not be stored now. */
   checkWritable(): Promise<void>;
   readonly storage: StorageState;
+  /** Includes expired tokens until they are swept. */
+  readonly health: HealthCounts;
   readonly activity: Pick<ActivityRecorder, "include" | "read" | "save">;
   stats(): Promise<StoreStats>;
   /** Finishes pending writes, ends the long polls and closes the store. */

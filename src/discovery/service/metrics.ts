@@ -66,6 +66,12 @@ export class ServiceMetrics {
     );
     this.#collectSize(discovery);
     this.#metrics.computedGauge(
+      "quorate_clusters",
+      "Clusters that have reported to their signed token, by health",
+      () => Object.entries(discovery.health),
+      ["health"],
+    );
+    this.#metrics.computedGauge(
       "quorate_storage_bytes",
       "The storage limit, and the part of it that is free for new tokens",
       () => (["limit", "free"] as const).map((kind): Sample => [kind, discovery.storage[kind]]),

@@ -151,6 +151,10 @@ class DiscoveryService implements Discovery {
     return this.#storage.state;
   }
 
+  get health(): Discovery["health"] {
+    return this.#registry.usage.health.at(this.#systemNow());
+  }
+
   get waiting(): number {
     return this.#polls.size;
   }

@@ -1,6 +1,7 @@
 /** The work beside a running member with a join URL: its promotion, and the cluster's reports and backups. */
 import { setMaxListeners } from "node:events";
 import { BackupResults } from "#client/signed/backup-results.ts";
+import { HealthWatch } from "#client/signed/health-watch.ts";
 import { keepReporting } from "#client/signed/keep-reporting.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import { readCluster } from "#client/signed/read-cluster.ts";
@@ -9,6 +10,7 @@ import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { dataPaths } from "../member/data/data-paths.ts";
 import { readIdentity } from "../member/data/inspect-data.ts";
 import type { Member } from "../membership/member.ts";
@@ -16,6 +18,8 @@ import { keepBackingUp } from "./backup/keep-backing-up.ts";
 import { clusterAccess } from "./cluster-access.ts";
 import { sharesUrl } from "./decide-join.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
+import { checkHealing } from "./health/check-healing.ts";
+import { MemberSighter } from "./health/member-sighter.ts";
 import { clockUntil, closing, type JoinerOptions } from "./joiner.ts";
 import { ownConnector } from "./own-connector.ts";
 import { PeerProbe } from "./peer-probe.ts";
@@ -40,13 +44,17 @@ export async function accompanyMember(options: JoinerOptions): Promise<void> {
   await persist("check whether this member votes", options, async () => {
     const started = await awaitStart(options);
     const backups = new BackupResults();
+    let healingFault: string | undefined;
     await Promise.all([
       persist("update this member's peer URLs", options, () =>
         updatePeerUrls(options, started.clusterId, started.own),
       ),
+      persist("check that a member could be replaced", options, () =>
+        checkHealing(options, started.clusterId, (fault) => (healingFault = fault)),
+      ),
       persist("promote this member", options, () => promote(options, started)),
       persist("report the members to the discovery service", options, () =>
-        report(options, started, backups),
+        report(options, started, backups, () => healingFault),
       ),
       persist("take backups", options, () =>
         keepBackingUp(options, { clusterId: started.clusterId, memberId: started.own.id }, backups),
@@ -120,6 +128,7 @@ async function report(
   options: JoinerOptions,
   { clusterId, own }: Started,
   backups: BackupResults,
+  healingFault: () => string | undefined,
 ): Promise<void> {
   const { config, logger, signal } = options;
   const token = signedTokenOf(config, options.serviceTls, signal);
@@ -140,9 +149,18 @@ async function report(
   };
   // The report belongs to this member's history, so it must disappear together with its data.
   const memory = reportMemory(token.key.token, dataPaths(config).member);
+  const sighter = new MemberSighter(options, clusterId);
+  const watch = new HealthWatch({
+    id: formatId(own.id),
+    clusterId: formatId(clusterId),
+    backups,
+    healingFault,
+    look: (members) => sighter.look(members),
+    date: Date.now,
+  });
   // Regular retries could stay in step with another client that uses up this address's rate limit.
   const sleep = (ms: number): Promise<void> => clockUntil(signal).sleep(ms * (0.5 + Math.random()));
   await closing({ close }, signal, () =>
-    keepReporting({ token, readCluster: read, memory, backups }, sleep, logger),
+    keepReporting({ token, readCluster: read, memory, watch }, sleep, logger),
   );
 }

@@ -7,11 +7,12 @@ import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Operation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { Auth, Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { alarmAdvice } from "./alarm-advice.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
+import { explainFailure } from "./health/explain-failure.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord } from "./join-record.ts";
 import type { PeerProbe } from "./peer-probe.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
@@ -19,7 +20,6 @@ import type { Admission, JoinLock, RunningCluster, Survey } from "./survey.ts";
 import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
 
 const CALL_TIMEOUT_MS = 5000;
-const UNREACHABLE = "the cluster has no quorum, or is unreachable";
 const CALL = { timeoutMs: CALL_TIMEOUT_MS };
 const DENIALS = [
   "authFailed",
@@ -89,7 +89,7 @@ export class EtcdCluster implements RunningCluster {
   }
 
   async survey(): Promise<Survey> {
-    const { members, record, alarm } = await explained(UNREACHABLE, this.#read(await this.#connect()));
+    const { members, record, alarm } = await explained(undefined, this.#read(await this.#connect()));
     const probe = this.#probe;
     const reach = await Promise.all(members.map((member) => probe.reach(member, this.#location.id)));
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
@@ -185,6 +185,11 @@ export class EtcdCluster implements RunningCluster {
     return isCompared;
   }
 
+  /** Makes a call that changes nothing, but needs the root role as a member change does. */
+  async checkRole(): Promise<void> {
+    await explained(undefined, this.#surveyed.call(Auth.RoleList, {}, CALL));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#link?.close();
@@ -212,7 +217,7 @@ export class EtcdCluster implements RunningCluster {
       access: this.#access,
       probe: this.#probe,
     };
-    const link = new Link(await explained(UNREACHABLE, verifyMember(search)));
+    const link = new Link(await explained(undefined, verifyMember(search)));
     if (this.#isClosed) link.close();
     this.#connections++;
     this.#link = link;
@@ -237,8 +242,8 @@ export class EtcdCluster implements RunningCluster {
 
 const idsOf = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));
 
-/** Converts a failure to the errors of RunningCluster. */
-export async function explained<T>(problem: string, call: Promise<T>): Promise<T> {
+/** Converts a failure to the errors of RunningCluster. @param problem Without it, the failure itself names the problem. */
+export async function explained<T>(problem: string | undefined, call: Promise<T>): Promise<T> {
   try {
     return await call;
   } catch (cause) {
@@ -253,6 +258,8 @@ export async function explained<T>(problem: string, call: Promise<T>): Promise<T
       );
     }
     const code = cause.is("unhealthy") || cause.is("notEnoughStarted") ? "unhealthy" : "unavailable";
-    throw new EnvironmentError(code, `${problem}: ${cause.message}`, { cause });
+    const message =
+      problem === undefined ? explainFailure(cause.message).message : `${problem}: ${cause.message}`;
+    throw new EnvironmentError(code, message, { cause });
   }
 }

@@ -12,7 +12,7 @@ import { getMembers, getVersion, type RemoteCluster } from "../peer/cluster-http
 import { getHashKv } from "../peer/hash-http.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
-import { type PeerTraffic, parsePeerTraffic } from "./peer-traffic.ts";
+import { isMetricsOf, type PeerTraffic, parsePeerTraffic } from "./peer-traffic.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
 /** A hash reads the whole database. */
@@ -97,18 +97,23 @@ export class PeerProbe {
   }
 
   async #trafficOf(member: Member): Promise<PeerTraffic | undefined> {
+    return parsePeerTraffic((await this.metrics(member)) ?? "", member.id);
+  }
+
+  /** @returns the member's `/metrics`, if one of its addresses serves them. */
+  async metrics(member: Pick<Member, "id" | "clientUrls">): Promise<string | undefined> {
     const options = { ...this.#options, tls: this.#access.tls.options };
     const pages = this.#metricsUrls(member).map((url) =>
       requestMember(url, { method: "GET", path: "/metrics" }, options).then(
-        ({ body }) => parsePeerTraffic(body, member.id),
+        ({ body }) => (isMetricsOf(body, member.id) ? body : undefined),
         () => undefined,
       ),
     );
-    return (await Promise.all(pages)).find((traffic) => traffic !== undefined);
+    return (await Promise.all(pages)).find((page) => page !== undefined);
   }
 
   /** `--listen-client-http-urls` moves the metrics to ports that are not advertised. All machines have the same flags. */
-  #metricsUrls({ clientUrls }: Member): readonly string[] {
+  #metricsUrls({ clientUrls }: Pick<Member, "clientUrls">): readonly string[] {
     const { listenClientHttpUrls, listenMetricsUrls } = this.#config;
     const ports = listenClientHttpUrls.length === 0 ? [] : [...listenClientHttpUrls, ...listenMetricsUrls];
     const hosts = clientUrls.flatMap((url) => dialTarget(url)?.host ?? []);

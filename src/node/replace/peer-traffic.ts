@@ -10,14 +10,19 @@ export interface PeerTraffic {
   readonly sendFailures: ReadonlyMap<bigint, number>;
 }
 
-/** @returns undefined unless the text is the metrics of the member `id`. A load balancer may serve another member's. */
+/** @returns undefined unless the text is the metrics of the member `id`. */
 export function parsePeerTraffic(metrics: string, id: bigint): PeerTraffic | undefined {
-  if (!seriesOf(metrics, "etcd_server_id", "server_id").has(id)) return undefined;
+  if (!isMetricsOf(metrics, id)) return undefined;
   return {
     isLeader: /^etcd_server_is_leader 1$/m.test(metrics),
     receivedBytes: seriesOf(metrics, "etcd_network_peer_received_bytes_total", "From"),
     sendFailures: seriesOf(metrics, "etcd_network_peer_sent_failures_total", "To"),
   };
+}
+
+/** A load balancer may serve another member's metrics. */
+export function isMetricsOf(metrics: string, id: bigint): boolean {
+  return seriesOf(metrics, "etcd_server_id", "server_id").has(id);
 }
 
 function seriesOf(metrics: string, name: string, label: string): ReadonlyMap<bigint, number> {

@@ -54,6 +54,10 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
       }
     }
   }
+  // After a restart without a quorum, etcd does not even say that it has no leader.
+  const [answering, voters] = [votersOf({ members: agreeing }).length, votersOf({ members: current }).length];
+  if (answering <= voters / 2)
+    failures.unshift(`only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`);
   return fail(failures.join("; ") || "no voting member that answers has published its client URLs");
 }
 

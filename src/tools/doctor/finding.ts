@@ -36,6 +36,7 @@ export function errorFrom(code: string, message: string): Finding {
 const EFFECTS: ReadonlySet<string> = new Set([
   "token_incomplete",
   "token_unreported",
+  "cluster_degraded",
   "peer_refused",
   "peer_mute",
   "no_leader",

@@ -5,7 +5,10 @@ import type { TokenStatus } from "./token-status.ts";
 export const PAGE_TOKENS_MAX = 500;
 
 export interface TokenSummary
-  extends Pick<TokenStatus, "label" | "state" | "size" | "registered" | "created_at" | "expires_at"> {
+  extends Pick<
+    TokenStatus,
+    "label" | "state" | "size" | "registered" | "created_at" | "expires_at" | "health" | "checked_at"
+  > {
   /** The name of the token in the log. */
   readonly hash: string;
   readonly token: string;
@@ -13,7 +16,7 @@ export interface TokenSummary
   readonly created_by?: string | undefined;
   /** The time of the cluster's last report. RFC 3339. */
   readonly reported_at?: string | undefined;
-  /** Why the cluster does not form, as far as the service knows. */
+  /** Why the cluster does not form or is not healthy, as far as the service knows. */
   readonly problem?: string | undefined;
 }
 

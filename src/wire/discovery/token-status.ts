@@ -12,6 +12,14 @@ export interface StatusMember {
   readonly registered_at?: string;
   /** The client's address. Absent for a declared member that has not registered yet. */
   readonly from?: string;
+  /** Present for a reported member, and `unknown` while its cluster is silent. */
+  readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
+  /** These four are from the last check, if the member revealed them. */
+  readonly version?: string | undefined;
+  readonly db_bytes?: number | undefined;
+  readonly alarms?: readonly string[] | undefined;
+  /** RFC 3339. */
+  readonly certificate_expires_at?: string | undefined;
 }
 
 export interface StatusRefusal {
@@ -60,6 +68,14 @@ export interface TokenStatus {
   /** Absent if the token never expires. */
   readonly expires_at?: string;
   readonly cluster_id?: string | undefined;
+  /** Absent until the cluster has reported, like the three fields below. */
+  readonly health?: "healthy" | "degraded" | "silent" | undefined;
+  /** When a member last checked the cluster. RFC 3339. */
+  readonly checked_at?: string | undefined;
+  /** Why the cluster is not healthy, the worst first. */
+  readonly problems?: readonly string[] | undefined;
+  /** RFC 3339. */
+  readonly last_backup_at?: string | undefined;
   /** Absent for an open token. */
   readonly signed?: StatusSigned | undefined;
 }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BackupResults } from "#client/signed/backup-results.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";

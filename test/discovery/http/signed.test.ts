@@ -343,14 +343,14 @@ test("the page, the admin list and DNS show the members of the latest report", a
   ];
   await send(report(now, 1, { members }));
   const page = await (await app.request(path, { headers: { accept: "text/html" } })).text();
-  expect(page).toMatch(/has 2 of 3 members[^]*Never expires[^]*m2[^]*&lt;i&gt;[^]*Learner/);
+  expect(page).toMatch(/2 of 3 members[^]*Never expires[^]*m2[^]*&lt;i&gt;[^]*Learner/);
   expect(page).not.toContain("10.0.0.1:");
   const found = await discovery.find(key.token as Token);
   if (found.type !== "live") throw new Error("the token is gone");
   expect(tokenSummary(found.cluster)).toMatchObject({
     registered: 2,
     size: 3,
-    problem: "waiting for 1 machine to join",
+    problem: "no member has reported the cluster's health",
   });
   const records = clusterRecords(found.cluster, {
     origin: "z",

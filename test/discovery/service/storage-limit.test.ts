@@ -12,7 +12,7 @@ import { openTestRegistry } from "#test/support/test-store.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, longValueOf, NOW, request } from "../support/make.ts";
-import { descriptor, member, registration, report } from "../support/signed-messages.ts";
+import { descriptor, down, health, member, registration, report } from "../support/signed-messages.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
@@ -163,6 +163,10 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
   reports: (discovery, n) => {
     const members = Array.from({ length: 50 }, (_, at) => member(at + (n % 2)));
     return send(discovery, KEY, report(0, n, { members }));
+  },
+  "health reports": (discovery, n) => {
+    const members = Array.from({ length: 50 }, (_, at) => member(at));
+    return send(discovery, KEY, report(0, n, { members, health: health(n, down(n % 2)) }));
   },
   removals: async (discovery) => {
     await discovery.register(request(1, { token, from }));

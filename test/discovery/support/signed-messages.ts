@@ -1,5 +1,11 @@
 /** Messages for a signed token, with defaults. */
-import type { Descriptor, Report, ReportedMember, SignedRegistration } from "#wire/signed/messages.ts";
+import type {
+  Descriptor,
+  Health,
+  Report,
+  ReportedMember,
+  SignedRegistration,
+} from "#wire/signed/messages.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
 
 export const DAY_MS = 86_400_000;
@@ -32,4 +38,26 @@ export function member(n: number, more: Partial<ReportedMember> = {}): ReportedM
     isLearner: false,
     ...more,
   };
+}
+
+/** A check that found the members 1 to 3 well. */
+export function health(time: number, more: Partial<Health> = {}): Health {
+  const members = [1, 2, 3].map(
+    (n) => ({ id: `a${n}`, state: "up", version: "3.5.16", dbBytes: 20_480 }) as const,
+  );
+  return { time, by: "a1", hasQuorum: true, leader: "a1", members, alarms: [], ...more };
+}
+
+/** The part of a check in which these members are unreachable. */
+export function down(...numbers: number[]): Pick<Health, "members"> {
+  return {
+    members: health(0).members.map((each, at) =>
+      numbers.includes(at + 1) ? { id: each.id, state: "unreachable" } : each,
+    ),
+  };
+}
+
+/** A report of the members 1 to 3, with a check. */
+export function checked(time: number, sequence: number, found: Partial<Health> = {}): Unsigned<Report> {
+  return report(time, sequence, { members: [1, 2, 3].map((n) => member(n)), health: health(time, found) });
 }

@@ -63,7 +63,7 @@ test("the page of a join URL follows the reports, and neither sends nor shows th
   await page.goto(`${url}#${key.reveal()}`);
   await headline(page, "0 of 3 members registered");
   await post(report(Date.now(), 1));
-  await headline(page, "The cluster has 1 of 3 members");
+  await headline(page, "The cluster is silent");
   expect(await page.locator("#start pre:visible").textContent()).toContain('--discovery "');
   expect((await Promise.all(requests)).join() + (await page.content())).not.toContain(key.reveal());
 });

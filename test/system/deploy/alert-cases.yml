@@ -166,6 +166,33 @@ tests:
             exp_annotations:
               summary: "a cannot obtain a certificate: see its log for the reason"
 
+  - name: one cluster stays degraded, and another is silent for a while
+    interval: 1m
+    input_series:
+      - series: quorate_clusters{job="quorate", instance="a", health="degraded"}
+        values: 1x30
+      - series: quorate_clusters{job="quorate", instance="b", health="degraded"}
+        values: 1x30
+      - series: quorate_clusters{job="quorate", instance="a", health="silent"}
+        values: 2x12 0x17
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ClustersDegraded
+      - eval_time: 16m
+        alertname: ClustersDegraded
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "degraded clusters: 1; see the reasons in quorate token list or at /admin"
+      - eval_time: 11m
+        alertname: ClustersSilent
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: quorate }
+            exp_annotations:
+              summary: "clusters that have stopped reporting: 2; find them with quorate token list, and check their members or delete their tokens"
+      - eval_time: 16m
+        alertname: ClustersSilent
+
   - name: one front end loses the store, and later the other
     interval: 1m
     input_series:

@@ -1,5 +1,6 @@
 /** Formats the output of `quorate token` for people. */
 
+import { humanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -21,7 +22,7 @@ export function listText(tokens: readonly TokenSummary[], now: number): string {
       token.hash,
       token.label,
       token.created_by,
-      token.state,
+      healthText(token, now) ?? token.state,
       `${Math.min(token.registered, token.size)}/${token.size}`,
       roughly(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : roughly(Date.parse(token.expires_at) - now),
@@ -38,6 +39,9 @@ export function detailsText(token: TokenDetails): string {
     ["Key:", token.created_by],
     ["Domain:", token.domain],
     ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
+    ["Health:", healthText(token, Date.now())],
+    ...(token.problems ?? []).map((problem) => ["Problem:", problem]),
+    ["Backup:", token.last_backup_at],
     ["Created:", token.created_at],
     ["Reported:", token.reported_at],
     ["Expires:", token.expires_at ?? "never"],
@@ -53,14 +57,29 @@ export function detailsText(token: TokenDetails): string {
       peer_urls.join(","),
     ]),
   ];
+  const checked = token.members.filter(({ condition }) => condition !== undefined);
+  const conditions = [
+    ["MEMBER", "CONDITION", "VERSION", "DB SIZE", "CERTIFICATE EXPIRES"],
+    ...checked.map(({ name, condition, version, db_bytes, certificate_expires_at }) => [
+      name,
+      condition,
+      version,
+      db_bytes === undefined ? "" : humanBytes(db_bytes),
+      certificate_expires_at,
+    ]),
+  ];
   const refusals = [
     ["REFUSED", "FROM", "TIME", "REASON"],
     ...token.refusals.map(({ name, address, time, reason }) => [name, address, time, reason]),
   ];
-  return [facts, members, refusals]
+  return [facts, members, conditions, refusals]
     .filter((rows) => rows.length > 1)
     .map(table)
     .join("\n\n");
+}
+
+function healthText({ health, checked_at }: TokenSummary, now: number): string | undefined {
+  return health && checked_at ? `${health} (checked ${roughly(now - Date.parse(checked_at))} ago)` : health;
 }
 
 /** Clients choose much of this text, so it must not control the operator's terminal. */

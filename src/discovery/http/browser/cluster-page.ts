@@ -13,9 +13,8 @@ import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
   currentVoters,
+  healthOf,
   initialCluster,
-  isFollowed,
-  vacanciesOf,
   wantedSizeOf,
 } from "#discovery/rules/signed/current-members.ts";
 import { descriptorOf } from "#discovery/rules/signed/stored-messages.ts";
@@ -23,12 +22,13 @@ import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { HealthVerdict } from "#wire/signed/judge-health.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
 import { startSection, useSection } from "./command-sections.ts";
+import { ageText, healthLabel, memberHealth, problemsBanner } from "./health-view.ts";
 import { quorateCommand } from "./shell-commands.ts";
 import { type CommandContext, isLocalService } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
@@ -59,7 +59,8 @@ const HEALTH_UNKNOWN = "This service does not know whether the members are runni
 
 export function clusterPage(view: ClusterView): PageContent {
   const { cluster } = view;
-  if (isFollowed(cluster)) return runningPage(view);
+  const health = healthOf(cluster, view.now);
+  if (health !== undefined) return runningPage(view, health);
   const registered = votersOf(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
   const [tone, title, detail] = verdictOf(view, registered);
@@ -83,21 +84,17 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 }
 
 /** Has the same sections as the page of a bootstrap, so that a live update can replace them. */
-function runningPage(view: ClusterView): PageContent {
+function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const { cluster } = view;
-  const [voters, size, vacancies] = [
-    currentVoters(cluster).length,
-    wantedSizeOf(cluster),
-    vacanciesOf(cluster),
-  ];
-  const title = `The cluster has ${voters} of ${plural(size, "member")}`;
-  const tone = vacancies > 0 ? "pending" : "done";
-  const detail = vacancies > 0 ? `Waiting for ${plural(vacancies, "machine")} to join.` : HEALTH_UNKNOWN;
+  const [voters, size] = [currentVoters(cluster).length, wantedSizeOf(cluster)];
+  const [tone] = healthLabel(health);
+  const title = `The cluster is ${health.state}`;
+  const detail = html`${voters} of ${plural(size, "member")} joined. ${ageText(cluster, health, view.now)}`;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
-<progress class="${tone}" max="${size}" value="${voters}" aria-label="${title}"></progress>
+<progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
 ${addressSection(view)}
-<div id="notices">${refusalsOf(view, true)}${warningsBanner(view)}</div>
-${section("members", "Members", currentMembersOf(view))}
+<div id="notices">${problemsBanner(health, view.root)}${refusalsOf(view, true)}${warningsBanner(view)}</div>
+${section("members", "Members", currentMembersOf(view, health))}
 ${section("late", "", undefined)}
 ${section("start", "Add or replace a machine", startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
@@ -105,21 +102,18 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
   return { title, main };
 }
 
-function labelled({ label }: Cluster, detail: string): Markup | string {
+function labelled({ label }: Cluster, detail: Markup | string): Markup | string {
   return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
 }
 
-function currentMembersOf({ cluster, now }: ClusterView): Markup {
+function currentMembersOf({ cluster }: ClusterView, health: HealthVerdict): Markup {
   const members = currentMembers(cluster);
   const shown = fitting(members, rowTextOf);
-  const source = html`Reported by the cluster ${agoText(cluster.signed?.reportedAt ?? now, now)}.`;
-  return html`<p class="hint">${source}</p><ol class="members">${shown.map(currentRowOf)}</ol>${more(members.length - shown.length)}`;
-}
-
-function currentRowOf(member: ReportedMember): Markup {
-  const role = member.isLearner ? badge("pending", "Learner") : badge("done", "Member");
-  const state = member.name === "" ? badge("pending", "Not started") : role;
-  return html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${state}</li>`;
+  const rows = shown.map(
+    (member) =>
+      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${memberHealth(cluster, health, member.id)}</li>`,
+  );
+  return html`<ol class="members">${rows}</ol>${more(members.length - shown.length)}`;
 }
 
 /** Returns the leading items that fit in one list. */

@@ -2,13 +2,14 @@
 
 import { html } from "hono/html";
 import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
-import { wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
+import { healthOf, wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner } from "#wire/web/status.ts";
 import { countText } from "../browser/activity-view.ts";
+import { healthLabel } from "../browser/health-view.ts";
 import { agoText } from "../browser/time-text.ts";
 import { registeredCount } from "../status.ts";
 import { problemOf } from "../token-summary.ts";
@@ -77,8 +78,10 @@ export function readingBanner(read: number): Markup {
   return banner("pending", "Reading the registry", text);
 }
 
-export function statusBadge(cluster: Cluster): Markup {
-  const kind = problemOf(cluster)?.kind;
+export function statusBadge(cluster: Cluster, now: number): Markup {
+  const [kind, health] = [problemOf(cluster, now)?.kind, healthOf(cluster, now)];
+  if (health !== undefined && (health.state !== "healthy" || kind === undefined))
+    return badge(...healthLabel(health));
   if (kind === "fault") return badge("bad", "Problem");
   if (kind === "incomplete") return badge("warning", "Incomplete");
   return isSealed(cluster) ? badge("done", "Complete") : badge("pending", "Waiting");
@@ -92,6 +95,11 @@ function rowOf(cluster: Cluster, { root, now }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
   const [hash, name] = [tokenHash(cluster.token), label ?? domain];
   // A refusal's advice follows a semicolon.
-  const reason = truncate(problemOf(cluster)?.text.split("; ")[0] ?? "", REASON_LENGTH_MAX);
-  return html`<tr><td><a href="${root}admin/token?id=${idOf(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${statusBadge(cluster)}<small>${printable(reason)}</small></td><td>${registeredCount(cluster)} of ${wantedSizeOf(cluster)}</td><td>${agoText(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+  const reason = truncate(problemOf(cluster, now)?.text.split("; ")[0] ?? "", REASON_LENGTH_MAX);
+  const { state, checkedAt } = healthOf(cluster, now) ?? {};
+  const age =
+    checkedAt === undefined || state === "silent"
+      ? ""
+      : html`${reason && ", "}checked ${agoText(checkedAt, now)}`;
+  return html`<tr><td><a href="${root}admin/token?id=${idOf(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${statusBadge(cluster, now)}<small>${printable(reason)}${age}</small></td><td>${registeredCount(cluster)} of ${wantedSizeOf(cluster)}</td><td>${agoText(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
 }

@@ -4,12 +4,14 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cluster, isSealed, type Token } from "#discovery/rules/cluster.ts";
+import { healthOf } from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { Discovery } from "#discovery/service/discovery-port.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
 import { problemOf } from "../token-summary.ts";
 import { SortedLines } from "./sorted-lines.ts";
 
@@ -47,6 +49,8 @@ export class TokenCatalog {
   /** Set when the catalog has stopped following the registry. Create another one. */
   isClosed = false;
   readonly #lines = new SortedLines();
+  /** The lines that become faults without a change, by their token, unless the cluster reports before `at`. */
+  readonly #expiring = new Map<Token, { readonly at: number; readonly line: string }>();
   /** The tokens that changed during the first reading, which may still yield an older state. */
   #changed: Set<Token> | undefined = new Set();
   readonly #reading: Promise<void>;
@@ -109,6 +113,13 @@ export class TokenCatalog {
   async #use(): Promise<void> {
     this.#idle.refresh();
     if (!this.isComplete) await Promise.race([this.#reading, this.#patience]);
+    const now = Date.now();
+    for (const [token, { at, line }] of this.#expiring) {
+      if (now < at) continue;
+      this.#expiring.delete(token);
+      this.#place(line, false);
+      this.#place(RANKS.fault + line.slice(1), true);
+    }
   }
 
   async #read(clusters: AsyncIterable<Cluster>): Promise<void> {
@@ -122,17 +133,26 @@ export class TokenCatalog {
   /** A line has the rank, the ID, the state, the searchable fields, a tab, and the token in JSON. */
   #set(cluster: Cluster, isPresent: boolean): void {
     const { label, createdBy, domain, createdFrom, token } = cluster;
-    const rank = RANKS[problemOf(cluster)?.kind ?? "unused"];
+    // At the time 0, no check is old. So a cluster gets the same line when it is added and when it is removed.
+    const rank = RANKS[problemOf(cluster, 0)?.kind ?? "unused"];
     const state = isSealed(cluster) ? "complete" : "waiting";
     const fields = Object.entries({ label, key: createdBy, domain, from: createdFrom })
       .map(([name, value]) => (value ? ` ${name}:${value.toLowerCase()}` : ""))
       .join("");
     const line = `${rank}${idOf(cluster)}${STATE_MARKS[state]}${fields} \t${JSON.stringify(token)}`;
+    const checkedAt = rank === RANKS.fault ? undefined : healthOf(cluster, 0)?.checkedAt;
+    this.#place(line, isPresent);
+    if (checkedAt === undefined) return;
+    if (isPresent) this.#expiring.set(token, { at: checkedAt + SILENT_AFTER_MS, line });
+    else if (!this.#expiring.delete(token)) this.#place(RANKS.fault + line.slice(1), false);
+  }
+
+  #place(line: string, isPresent: boolean): void {
     if (!this.#lines.set(line, isPresent)) return;
     const step = isPresent ? 1 : -1;
     this.counts.all += step;
-    this.counts[state] += step;
-    if (rank !== RANKS.unused) this.counts.attention += step;
+    this.counts[line[KEY_LENGTH] === STATE_MARKS.complete ? "complete" : "waiting"] += step;
+    if (line[0] !== RANKS.unused) this.counts.attention += step;
   }
 
   #close(): void {
@@ -140,6 +160,7 @@ export class TokenCatalog {
     this.#unsubscribe();
     clearTimeout(this.#idle);
     this.#lines.clear();
+    this.#expiring.clear();
   }
 }
 

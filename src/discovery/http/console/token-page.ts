@@ -1,12 +1,13 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 import { html } from "hono/html";
 import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
-import { currentMembers, isFollowed } from "#discovery/rules/signed/current-members.ts";
+import { currentMembers, healthOf, isFollowed } from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { ageText, memberHealth, problemsBanner } from "../browser/health-view.ts";
 import { dateText } from "../browser/time-text.ts";
 import { discoveryUrlOf } from "../key-path.ts";
 import { summaryOf } from "../status.ts";
@@ -21,7 +22,14 @@ const URLS_LENGTH_MAX = 200;
 
 export function tokenPage(cluster: Cluster, root: string, notice: Markup | ""): PageContent {
   const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
-  const [title, id, problem] = [nameOf(cluster), idOf(cluster), problemOf(cluster)];
+  const now = Date.now();
+  const [title, id, problem, health] = [
+    nameOf(cluster),
+    idOf(cluster),
+    problemOf(cluster, now),
+    healthOf(cluster, now),
+  ];
+  const isOwnFault = problem?.kind === "fault" && problem.text !== health?.problems[0]?.text;
   const related = (field: string, value: string | undefined): Markup | undefined =>
     value
       ? html`<a href="${root + listPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
@@ -39,10 +47,10 @@ export function tokenPage(cluster: Cluster, root: string, notice: Markup | ""): 
   const hidden = currentMembers(cluster).length - members.length;
   const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${statusBadge(cluster)} ${sentence(summaryOf(cluster))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
-${notice}${problem?.kind === "fault" ? banner("bad", "This cluster needs attention", sentence(printable(problem.text))) : ""}
+<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summaryOf(cluster))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
+${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(problem.text))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span></li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
+${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && memberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
 <div class="actions">${
     expiresAt === undefined
       ? ""

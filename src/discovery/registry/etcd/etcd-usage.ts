@@ -1,6 +1,7 @@
 /** The usage of a registry in etcd: its tokens, their uncompacted versions, and the size of the whole database. */
 import type { TokenState } from "#discovery/rules/cluster-rules.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { HealthTally } from "../health-tally.ts";
 import { type Space, Tally, Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
@@ -75,7 +76,7 @@ export class EtcdUsage extends Usage {
 
   async #countAll(revision: number): Promise<void> {
     const held = new Tally();
-    [this.held, this.#countedAt] = [held, revision];
+    [this.held, this.health, this.#countedAt] = [held, new HealthTally(), revision];
     try {
       for await (const { record } of scanTokens(this.#link.range, this.#link.layout, revision)) {
         if (this.held !== held) return;

@@ -1,5 +1,6 @@
 /** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
 import { formatDuration } from "#lib/flags/flags.ts";
+import { REPORT_INTERVAL_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Deletion,
@@ -35,8 +36,8 @@ import { placesOf, usePrepaidMessage } from "../stored-size.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { anyMessageIn, descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
-/** An unchanged cluster is asked for a report this rarely, because each report rewrites its token. */
-const REPORT_DUE_MS = 3_600_000;
+/** A report after this pause is free. Where the store keeps old versions, the sender pays for more frequent ones. */
+const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
 
@@ -64,9 +65,18 @@ export function isSignedCluster(state: TokenState): state is Live {
 }
 
 /** Whether the cluster should report although nothing has changed. */
-export function isReportDue({ signed, expiresAt = Number.POSITIVE_INFINITY }: Cluster, now: number): boolean {
+export function isReportDue(cluster: Cluster, now: number): boolean {
+  return hasPaused(cluster, now, REPORT_INTERVAL_MS);
+}
+
+/** Half of the token's remaining life also counts as a pause. */
+function hasPaused(
+  { signed, expiresAt = Number.POSITIVE_INFINITY }: Cluster,
+  now: number,
+  pauseMs: number,
+): boolean {
   const at = signed?.reportedAt;
-  return at !== undefined && Math.abs(now - at) >= Math.min(REPORT_DUE_MS, (expiresAt - at) / 2);
+  return at !== undefined && Math.abs(now - at) >= Math.min(pauseMs, (expiresAt - at) / 2);
 }
 
 /** @param state The token's state, with expiry applied. */
@@ -214,9 +224,12 @@ function follow(
       reportedFrom: from,
     },
   };
-  // A renewal leaves the DNS serial alone.
+  const isFree = hasPaused(cluster, now, FREE_REPORT_MS);
   const isRenewal = last?.size === report.size && sameMembers(report.members, last.members);
-  return { ...prepay(state, isReportDue(cluster, now), now), events: isRenewal ? 0 : 1 };
+  if (!isRenewal) return { ...prepay(state, isFree, now), events: 1 };
+  // The prepaid messages are kept for changes of the members. Only other records raise the DNS serial.
+  const hasSameRecords = unhealthyMembers(report.health).join() === unhealthyMembers(last.health).join();
+  return { state, isPrepaid: isFree, events: hasSameRecords ? 0 : 1 };
 }
 
 /** Keeps a message of a recovery for the operator and the machines, which alone interpret it. */

@@ -1,6 +1,7 @@
 /** A cluster as it is today: its last report, or else its founders. Pure. */
 import { clusterId, formatId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
+import { type HealthVerdict, judgeHealth } from "#wire/signed/judge-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
 import { memberIdOf } from "../member-id.ts";
@@ -47,6 +48,12 @@ export function vacanciesOf(cluster: Cluster): number {
 /** Whether the token describes a running cluster, and no longer its bootstrap. */
 export function isFollowed({ signed }: Cluster): boolean {
   return signed?.report !== undefined;
+}
+
+/** Undefined until the cluster has reported. @param now Milliseconds since 1970. */
+export function healthOf(cluster: Cluster, now: number): HealthVerdict | undefined {
+  const report = reportOf(cluster);
+  return report && judgeHealth(report, cluster.signed?.reportedAt ?? 0, now);
 }
 
 /** Undefined while a founder has not registered, because members that start through DNS compute other IDs. */

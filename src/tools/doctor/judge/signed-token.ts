@@ -2,8 +2,10 @@
 import { memberValue } from "#client/registration/initial-cluster.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { error, errorFrom, type Finding, judgeSize, type ReportSection } from "../finding.ts";
+import { type HealthProblem, judgeHealth } from "#wire/signed/judge-health.ts";
+import { error, errorFrom, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
 import { ADOPT_AGAIN } from "./listing.ts";
 import { judgeService, type ServiceFacts } from "./service.ts";
 import { type ExaminedMember, judgeToken } from "./token.ts";
@@ -19,6 +21,16 @@ export interface SignedFacts {
 }
 
 const NEW_TOKEN = "for a new cluster, get a new join URL with `quorate new --signed`";
+
+const REMEDIES: Readonly<Record<Exclude<HealthProblem["kind"], "vacancy">, string>> = {
+  silent:
+    'check that the members run under `quorate join` or `quorate node`, and look for "cannot report" in their logs',
+  quorum: "start the stopped members, or see `quorate docs cluster/lost-quorum`",
+  alarm: "see `quorate docs cluster/monitor`",
+  member: "start that member, or boot a new machine with the same start command",
+  certificate: "renew the certificate",
+  backup: "check --backup-to, and read the members' logs",
+};
 
 export function judgeSignedToken(
   url: string,
@@ -76,9 +88,28 @@ function judgeState(
   if (report !== undefined) {
     const { clusterId, members, size, time, label } = report;
     const names = members.map(({ name, id }) => name || id).toSorted();
+    const { state, checkedAt, problems } = judgeHealth(report, now, now);
+    const age =
+      checkedAt === undefined
+        ? ""
+        : `, checked ${formatDuration(Math.round((now - checkedAt) / 1000) * 1000)} ago`;
+    // Other checks cover a vacancy, and an adopted cluster whose members do not report yet.
+    const current = problems
+      .slice(0, state === "silent" ? 1 : undefined)
+      .flatMap(({ kind, text }) => (kind === "vacancy" || checkedAt === undefined ? [] : [{ kind, text }]));
+    const fault = report.health?.healingFault;
     return {
-      seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${iso(time)}${label ? ` (label ${label})` : ""}`,
-      findings: [...health, ...judgeSize(size)],
+      seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${iso(time)}${label ? ` (label ${label})` : ""}; ${state}${age}`,
+      findings: [
+        ...health,
+        ...(fault === undefined
+          ? []
+          : [errorFrom("cannot_heal", `a new machine could not replace a member: ${fault}`)]),
+        ...current.map(({ kind, text }) =>
+          (kind === "quorum" || kind === "alarm" ? error : warning)(`cluster_${state}`, text, REMEDIES[kind]),
+        ),
+        ...judgeSize(size),
+      ],
     };
   }
   const unreported = error(

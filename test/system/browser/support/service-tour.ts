@@ -1,7 +1,16 @@
 /** Every page and state of the discovery service. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { descriptor, member, registration, report } from "#test/discovery/support/signed-messages.ts";
+import {
+  checked,
+  DAY_MS,
+  descriptor,
+  down,
+  health,
+  member,
+  registration,
+  report,
+} from "#test/discovery/support/signed-messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { tourActivity } from "./activity-tour.ts";
 import { type Service, startService } from "./service.ts";
@@ -117,8 +126,23 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   await page.goto(url);
   await take("service-signed");
   await post(
-    report(Date.now(), 1, { members: [1, 2, 3, 4].map((at) => member(at, { isLearner: at === 4 })) }),
+    report(Date.now(), 1, {
+      members: [1, 2, 3, 4].map((at) => member(at, { isLearner: at === 4 })),
+      health: health(Date.now() - DAY_MS, down(2)),
+    }),
   );
   await page.reload();
   await take("service-followed");
+  const now = Date.now();
+  const certificate = { from: now - DAY_MS, until: now + 300 * DAY_MS };
+  const members = health(now).members.map((each) => ({ ...each, certificate }));
+  await post({ ...checked(now, 2, { members }), lastBackup: now - 3_600_000 });
+  await page.reload();
+  await take("service-healthy");
+  await post({
+    ...checked(now, 3, { ...down(2), alarms: [{ member: "a1", type: "NOSPACE" }] }),
+    backupFailure: { time: now, reason: "the bucket does not exist" },
+  });
+  await page.reload();
+  await take("service-degraded");
 }

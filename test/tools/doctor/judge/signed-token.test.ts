@@ -2,12 +2,14 @@
 import { expect, test } from "vitest";
 import { verifyState } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { checked, DAY_MS, down } from "#test/discovery/support/signed-messages.ts";
 import { freePort } from "#test/support/ports.ts";
 import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
 import { judgeListing, type Listing } from "#tools/doctor/judge/listing.ts";
 import { judgeSignedToken, type SignedFacts } from "#tools/doctor/judge/signed-token.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
+import type { Health } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
@@ -96,4 +98,21 @@ test.for<[string, Listing, RegExp]>([
   const cluster = { clusterId: 0xcn, members: [{ ...A, id: 1n }] };
   const findings = [...judgeListing(listing, cluster, new Set(["http://a:1", "http://alias:1"]))];
   expect(findings.map(({ code, what }) => `${code} ${what}`).join("\n")).toMatch(expected);
+});
+
+test.for<[string, Partial<Health>, number, string[]]>([
+  ["is healthy", {}, 0, []],
+  ["has an unreachable member", down(2), 0, ["warning cluster_degraded"]],
+  ["has lost its quorum", { hasQuorum: false }, 0, ["error cluster_degraded"]],
+  ["has been silent for a day", down(2), DAY_MS, ["warning cluster_silent"]],
+  ["could not replace a member", { healingFault: "no certificate; set one" }, 0, ["error cannot_heal"]],
+])("doctor tells from the token alone that a cluster %s", ([, found, now, codes]) => {
+  const state = verifyState(key.token, { report: key.sign(checked(0, 1, found)) });
+  const { findings, seen } = judgeSignedToken(
+    "",
+    { type: "signed", state, wrongClock: undefined, service: undefined, now },
+    undefined,
+  );
+  expect(findings.map(({ severity, code }) => `${severity} ${code}`)).toEqual(codes);
+  expect(seen).toMatch(/checked \w+ ago$/);
 });

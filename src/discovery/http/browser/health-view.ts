@@ -1,0 +1,87 @@
+/** A reported cluster's health, for its own page and for the console. */
+import { html } from "hono/html";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { reportOf } from "#discovery/rules/signed/stored-messages.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import {
+  type Condition,
+  conditionOf,
+  type HealthProblem,
+  type HealthVerdict,
+} from "#wire/signed/judge-health.ts";
+import type { Markup } from "#wire/web/page.ts";
+import { badge, banner, type Tone } from "#wire/web/status.ts";
+import { agoText, dateText } from "./time-text.ts";
+
+/** `?status` has the further problems. */
+const PROBLEMS_MAX = 8;
+const BADGES: Readonly<Record<Condition, Parameters<typeof badge>>> = {
+  leader: ["leader", "Leader"],
+  follower: ["good", "Follower"],
+  learner: ["pending", "Learner"],
+  "no-leader": ["bad", "No leader"],
+  unreachable: ["bad", "Unreachable"],
+  unknown: ["neutral", "Unknown"],
+};
+const GUIDES: Readonly<Record<HealthProblem["kind"], string>> = {
+  silent: "monitor",
+  quorum: "lost-quorum",
+  alarm: "monitor",
+  member: "replace",
+  certificate: "monitor",
+  backup: "backup",
+  vacancy: "replace",
+};
+
+/** Red means that the cluster rejects writes. */
+export function healthLabel({ state, problems: [worst] }: HealthVerdict): [Tone, string] {
+  if (state === "healthy") return ["good", "Healthy"];
+  if (state === "silent") return ["warning", "Silent"];
+  return [worst?.kind === "quorum" || worst?.kind === "alarm" ? "bad" : "warning", "Degraded"];
+}
+
+/** The age of the verdict, and of the last backup. */
+export function ageText(cluster: Cluster, { state, checkedAt }: HealthVerdict, now: number): Markup {
+  const { lastBackup } = reportOf(cluster) ?? {};
+  const backup =
+    lastBackup === undefined ? "No backup reported." : html`Last backup ${agoText(lastBackup, now)}.`;
+  if (checkedAt === undefined) return html`No member has reported the cluster&rsquo;s health.`;
+  return state === "silent"
+    ? html`Last checked ${agoText(checkedAt, now)}. The cluster may be down, or unable to reach this service. ${backup}`
+    : html`Checked ${agoText(checkedAt, now)}. ${backup}`;
+}
+
+export function problemsBanner(verdict: HealthVerdict, root: string): Markup | "" {
+  const problems = verdict.problems.filter(({ kind }) => kind !== "silent");
+  const [worst] = problems;
+  if (worst === undefined) return "";
+  const items = problems
+    .slice(0, PROBLEMS_MAX)
+    .map(({ text }) => html`<li>${text.replace(/^(?:the|a(?= cert)|waiting) /, capitalized)}</li>`);
+  const more =
+    problems.length > items.length ? html`<li>And ${problems.length - items.length} more</li>` : "";
+  return banner(
+    healthLabel(verdict)[0],
+    verdict.state === "silent" ? "Problems at the last report" : "This cluster needs attention",
+    html`<ul>${items}${more}</ul><a href="${root}docs/cluster/${GUIDES[worst.kind]}">What to do</a>`,
+  );
+}
+
+/** The facts and the badge of a member's row. A silent cluster's members have no known condition. */
+export function memberHealth(cluster: Cluster, { state }: HealthVerdict, id: string): Markup {
+  const report = reportOf(cluster);
+  const { name, isLearner } = report?.members.find((each) => each.id === id) ?? {};
+  if (name === "") return badge("pending", "Not started");
+  const { version, dbBytes, certificate } = report?.health?.members.find((each) => each.id === id) ?? {};
+  const condition = report === undefined || state === "silent" ? "unknown" : conditionOf(report, id);
+  const facts = [
+    isLearner && condition !== "learner" && "Learner",
+    version && `etcd ${version}`,
+    dbBytes !== undefined && `${humanBytes(dbBytes)} database`,
+    certificate && html`certificate until ${dateText(certificate.until)}`,
+  ].filter(Boolean);
+  return html`${facts.length === 0 ? "" : html`<small class="hint">${facts.map((fact, at) => html`${at === 0 ? "" : " · "}${fact}`)}</small>`}${badge(...BADGES[condition])}`;
+}
+
+/** A member's name keeps its case. */
+const capitalized = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);

@@ -1,0 +1,93 @@
+/** The one rule that says how a cluster is, for the service, its pages and doctor. Pure. */
+import { plural } from "#lib/plural.ts";
+import { CLOCK_SKEW_MAX_MS, type Health, type MemberHealth, type Report } from "./messages.ts";
+
+/** The service asks an unchanged cluster for a report this often. */
+export const REPORT_INTERVAL_MS = 300_000;
+/** An older check says nothing about a cluster. The margin allows for a slow clock, or for two missed reports. */
+export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
+/** A certificate is a problem during the last tenth of its life, but not for longer than this. */
+const EXPIRY_NOTICE_MS_MAX = 30 * 86_400_000;
+
+export interface HealthProblem {
+  readonly kind: "silent" | "quorum" | "alarm" | "member" | "certificate" | "backup" | "vacancy";
+  readonly text: string;
+}
+
+export interface HealthVerdict {
+  /** Only `silent` depends on the current time. */
+  readonly state: "healthy" | "degraded" | "silent";
+  /** Milliseconds since 1970. Undefined if no member has checked the cluster. */
+  readonly checkedAt: number | undefined;
+  /** The worst comes first. For a silent cluster, the others are those of its last check. */
+  readonly problems: readonly HealthProblem[];
+}
+
+/**
+ * The age is that of the check, so neither a resize nor a replayed report makes old news fresh.
+ * @param reportedAt When the report arrived, which limits the time of a member whose clock is ahead.
+ */
+export function judgeHealth(report: Report, reportedAt: number, now: number): HealthVerdict {
+  const checkedAt = report.health && Math.min(report.health.time, reportedAt);
+  const problems = [...problemsOf(report)];
+  if (checkedAt !== undefined && now - checkedAt < SILENT_AFTER_MS)
+    return { state: problems.length === 0 ? "healthy" : "degraded", checkedAt, problems };
+  const text =
+    checkedAt === undefined
+      ? "no member has reported the cluster's health"
+      : `no member has reported since ${timeText(checkedAt)}`;
+  return { state: "silent", checkedAt, problems: [{ kind: "silent", text }, ...problems] };
+}
+
+/** The IDs of the members that clients should avoid. Without a quorum, no member is better than another. */
+export function unhealthyMembers(health: Health | undefined): readonly string[] {
+  if (health?.hasQuorum !== true) return [];
+  const isCorrupt = (id: string): boolean =>
+    health.alarms.some(({ member, type }) => member === id && type === "CORRUPT");
+  return health.members.flatMap(({ id, state }) => (state !== "up" || isCorrupt(id) ? [id] : [])).toSorted();
+}
+
+/** A member's part in the cluster at the last check, in a word. */
+export function conditionOf({ health, members }: Report, id: string): Condition {
+  const state = health?.members.find((each) => each.id === id)?.state ?? "unknown";
+  if (state !== "up") return state;
+  if (members.find((each) => each.id === id)?.isLearner) return "learner";
+  return health?.leader === id ? "leader" : "follower";
+}
+
+export type Condition = "leader" | "follower" | "learner" | "unknown" | Exclude<MemberHealth["state"], "up">;
+
+function* problemsOf({ health, members, size, backupFailure }: Report): Generator<HealthProblem> {
+  const nameOf = (id: string): string => members.find((each) => each.id === id)?.name || `member ${id}`;
+  if (health?.hasQuorum === false)
+    yield {
+      kind: "quorum",
+      text: `the cluster has lost its quorum, or ${nameOf(health.by)} is cut off from it`,
+    };
+  for (const { member, type } of health?.alarms ?? [])
+    yield { kind: "alarm", text: `${nameOf(member)} has raised the ${type} alarm` };
+  const checked = new Map(health?.members.map((each) => [each.id, each]));
+  for (const { id, name } of health === undefined ? [] : members) {
+    const { state } = checked.get(id) ?? {};
+    const fault = state ? FAULTS[state] : name === "" ? "has not started" : "has not been checked";
+    if (fault !== "") yield { kind: "member", text: `${nameOf(id)} ${fault}` };
+  }
+  for (const { id } of members) {
+    const { certificate } = checked.get(id) ?? {};
+    if (certificate === undefined || health === undefined) continue;
+    const leftMs = certificate.until - health.time;
+    if (leftMs > Math.min(EXPIRY_NOTICE_MS_MAX, (certificate.until - certificate.from) / 10)) continue;
+    const text = `a certificate of ${nameOf(id)} ${leftMs < 0 ? "expired" : "expires"} at ${timeText(certificate.until)}`;
+    yield { kind: "certificate", text };
+  }
+  if (backupFailure !== undefined)
+    yield { kind: "backup", text: `the last backup failed: ${backupFailure.reason}` };
+  const vacancies = size - members.filter(({ isLearner }) => !isLearner).length;
+  if (vacancies > 0) yield { kind: "vacancy", text: `waiting for ${plural(vacancies, "machine")} to join` };
+}
+
+const FAULTS = { up: "", "no-leader": "has no leader", unreachable: "is unreachable" };
+
+function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/T(\d\d:\d\d).*/, " $1 UTC");
+}

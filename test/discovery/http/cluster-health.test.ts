@@ -1,0 +1,140 @@
+/** A reported cluster's health in the status, the metrics, the admin API, the pages and DNS. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { listText } from "#cli/commands/token/text.ts";
+import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import type { TokenList } from "#wire/discovery/admin-api.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import type { Health, Report } from "#wire/signed/messages.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { checked, down, member } from "../support/signed-messages.ts";
+import { connectionFrom, form, openHarness } from "./harness.ts";
+
+const KEY = "a".repeat(16);
+
+async function open() {
+  const adminKeyFile = join(temporaryFolder(), "admin");
+  writeFileSync(adminKeyFile, `ops ${KEY}`);
+  const { app, clock, discovery } = await openHarness({ access: { adminKeyFile } });
+  const pass = (ms: number): void => void vi.setSystemTime((clock.now += ms));
+  pass(0);
+  onTestFinished(() => void vi.useRealTimers());
+  const text = async (path: string, headers = {}) => (await app.request(path, { headers })).text();
+  const cluster = (label: string) => {
+    const key = new TokenKey();
+    let sequence = 0;
+    const found = async () => {
+      const lookup = await discovery.find(key.token as Token);
+      if (lookup.type !== "live") throw new Error("the token is gone");
+      return lookup;
+    };
+    return {
+      path: `/${key.token}`,
+      report: async (health: Partial<Health> = {}, more: Partial<Report> = {}) => {
+        const body = JSON.stringify(key.sign({ ...checked(clock.now, ++sequence, health), label, ...more }));
+        const response = await app.request(
+          `/${key.token}?signed`,
+          { method: "POST", body },
+          connectionFrom("10.0.0.1"),
+        );
+        expect(response.status).toBe(200);
+        return Number(response.headers.get("x-etcd-index"));
+      },
+      targets: async (service: string) =>
+        clusterRecords((await found()).cluster, {
+          origin: "z",
+          labels: "name",
+          taken: new Set(),
+          clientPort: 1,
+        })
+          .flatMap((set) => (set.type === "SRV" && set.name === `${service}._tcp.z` ? set.data : []))
+          .map(({ target }) => target)
+          .join(),
+    };
+  };
+  const signIn = { method: "POST", headers: { Origin: "http://localhost" }, body: form({ key: KEY }) };
+  const cookie = (await app.request("/admin/sign-in", signIn)).headers.get("set-cookie")?.split(";")[0];
+  return {
+    text,
+    pass,
+    cluster,
+    json: async (path: string) => JSON.parse(await text(path, { Authorization: `Bearer ${KEY}` })) as unknown,
+    console: (path: string) => text(`/admin/${path}`, { cookie }),
+    counts: async () =>
+      [...(await text("/metrics")).matchAll(/^quorate_clusters\{health="(\w+)"\} (\d+)/gm)]
+        .map(([, name, count]) => `${count} ${name}`)
+        .join(", "),
+  };
+}
+
+test("the status and the page show a cluster's health, and stop vouching for it when it falls silent", async () => {
+  const { cluster, json, text, pass } = await open();
+  const { path, report } = cluster("prod");
+  const page = () => text(path, { Accept: "text/html" });
+  const time = new Date().toISOString();
+  await report({ healingFault: "<no> certificate" }, { lastBackup: Date.now() });
+  const facts = { version: "3.5.16", db_bytes: 20_480, alarms: [] };
+  expect(await json(`${path}?status`)).toMatchObject({
+    health: "healthy",
+    checked_at: time,
+    last_backup_at: time,
+    problems: [],
+    warnings: ["a new machine could not replace a member: <no> certificate"],
+    members: [{ condition: "leader", ...facts }, { condition: "follower" }, { condition: "follower" }],
+  });
+  expect(await page()).toMatch(/The cluster is healthy.*&lt;no&gt;.*20 kB database/s);
+  pass(REPORT_INTERVAL_MS);
+  expect(await json(`${path}?signed`)).toMatchObject({ reportDue: true });
+  pass(SILENT_AFTER_MS);
+  const members = [1, 2, 3].map(() => ({ condition: "unknown" }));
+  expect(await json(`${path}?status`)).toMatchObject({ health: "silent", checked_at: time, members });
+  expect(await page()).toMatch(/The cluster is silent.*20 minutes ago/s);
+  expect(await page()).not.toMatch(/(?:badge|verdict) (?:good|leader)/);
+});
+
+test("the metrics, the token list and the console follow clusters that degrade, fall silent and recover", async () => {
+  const { cluster, counts, console, json, pass } = await open();
+  const names = async (query = "") =>
+    [...(await console(`list${query}`)).matchAll(/token\?id=\w+">([^<]+)/g)].map(([, name]) => name).join();
+  const [old, sick, young] = [cluster("old"), cluster("sick"), cluster("young")];
+  for (const each of [old, sick, young]) await each.report().then(() => pass(1000));
+  expect([await names(), await names("?filter=attention")]).toEqual(["young,sick,old", ""]);
+  pass(REPORT_INTERVAL_MS);
+  await Promise.all([sick.report(down(2)), young.report()]);
+  await expect.poll(counts).toBe("2 healthy, 1 degraded, 0 silent");
+  await expect.poll(() => names()).toBe("sick,young,old");
+
+  pass(SILENT_AFTER_MS - REPORT_INTERVAL_MS);
+  await expect.poll(counts).toBe("1 healthy, 1 degraded, 1 silent");
+  expect(await names()).toBe("sick,old,young");
+  expect(await console("list")).toMatch(
+    /Needs attention <b>2<.*m2 is unreachable, checked .*no member has reported since/s,
+  );
+  const list = listText(((await json("/admin/tokens")) as TokenList).tokens, Date.now());
+  expect(list).toMatch(/sick .* degraded \(checked 10m ago\) .* m2 is unreachable$/m);
+  expect(list).toMatch(/old .* silent \(checked 15m ago\) /);
+
+  await Promise.all([old.report(), sick.report()]);
+  await expect.poll(counts).toBe("3 healthy, 0 degraded, 0 silent");
+  await expect.poll(() => names()).toBe("young,sick,old");
+  expect(await console("list")).toMatch(/All <b>3<.*Needs attention <b>0</s);
+});
+
+test("client records omit unhealthy members unless none is left, and only a change of them raises the index", async () => {
+  const { report, targets } = (await open()).cluster("prod");
+  const first = await report();
+  expect(await report({ leader: "a2" })).toBe(first);
+  expect(await report(down(2))).toBeGreaterThan(first);
+  expect([await targets("_etcd-client"), await targets("_etcd-server")]).toEqual([
+    "m1.z,m3.z",
+    "m1.z,m2.z,m3.z",
+  ]);
+  const members = [member(1), member(2), member(3, { isLearner: true })];
+  await report(down(1, 2), { members });
+  expect(await targets("_etcd-client")).toBe("m1.z,m2.z");
+  await report(down(2), { members: members.with(1, member(2, { clientUrls: ["https://10.0.0.2:1"] })) });
+  expect([await targets("_etcd-client"), await targets("_etcd-client-ssl")]).toEqual(["m1.z", "m2.z"]);
+});

@@ -1,0 +1,78 @@
+/** Real members report their health, and check at their start that a newcomer could replace one of them. */
+import { expect, test } from "vitest";
+import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import { asNode, underJoin } from "./under-join.ts";
+
+function statusOnce(
+  joinUrl: string,
+  what: string,
+  holds: (status: TokenStatus) => boolean | undefined,
+): Promise<TokenStatus> {
+  return eventually(what, async () => {
+    const status = (await (await fetch(joinUrl.replace(/#.*/, "?status"))).json()) as TokenStatus;
+    return holds(status) ? status : undefined;
+  });
+}
+
+test.concurrent("a dead member and an alarm show in the token, and dig no longer finds that member for clients", async (context) => {
+  const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
+  const service = await Quorate.start(lab);
+  const joinUrl = await service.newSignedToken(3);
+  const flags = ["--quota-backend-bytes=100000"];
+  const [a, b, c] = await Promise.all([
+    startMember(lab, underJoin(etcd, joinUrl), { name: "a", flags }),
+    startMember(lab, asNode(etcd, joinUrl), { name: "b", flags }),
+    startMember(lab, underJoin(etcd, joinUrl), { name: "c", flags }),
+  ]);
+  const { members, domain } = await statusOnce(
+    joinUrl,
+    "the cluster is healthy",
+    (it) =>
+      it.health === "healthy" &&
+      it.members.every(({ version, db_bytes }) => version && db_bytes) &&
+      it.members.some(({ condition }) => condition === "leader"),
+  );
+  expect(members.map(({ version }) => version?.slice(0, 4))).toEqual(["3.5.", "3.5.", "3.5."]);
+
+  await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "k", "v".repeat(110_000)).catch(() => undefined);
+  await c.program.stop("SIGKILL");
+  const wanted = /^a has raised the NOSPACE alarm,c is unreachable$/;
+  await statusOnce(joinUrl, "the token has both problems", ({ problems }) =>
+    wanted.test(problems?.join() ?? ""),
+  );
+  await eventually("DNS lists the running members", async () => {
+    const answer = await lab.ok(dig, [
+      "+short",
+      "@127.0.0.1",
+      "-p",
+      service.dns.replace(/.*:/, ""),
+      `_etcd-client._tcp.${domain}`,
+      "SRV",
+    ]);
+    const ports = answer.split("\n").map((line) => line.split(" ")[2] ?? "");
+    return (
+      ports.toSorted().join() ===
+        [a, b]
+          .map(({ clientPort }) => `${clientPort}`)
+          .toSorted()
+          .join() || undefined
+    );
+  });
+});
+
+test.concurrent("a member whose client URL no other machine can use says so at its first start", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
+  const { program } = await startMember(lab, underJoin(etcd, joinUrl), {
+    name: "a",
+    flags: ["--advertise-client-urls=http://0.0.0.0:1"],
+  });
+  await program.says(READY);
+  await program.says(/could not replace a member/);
+  expect(program.output).toMatch(/0\.0\.0\.0:1.*set --advertise-client-urls/);
+});

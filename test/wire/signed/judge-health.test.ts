@@ -1,0 +1,105 @@
+import { expect, test } from "vitest";
+import { checked, DAY_MS, health } from "#test/discovery/support/signed-messages.ts";
+import { judgeHealth, SILENT_AFTER_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
+import type { Health, Report } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
+
+const NOW = Date.UTC(2026, 0, 1);
+const reportOf = (found: Partial<Health>, more: Partial<Report> = {}): Report => ({
+  ...checked(NOW, 1, found),
+  token: "0".repeat(48),
+  ...more,
+});
+const first = (more: Partial<Health["members"][number]>): Partial<Health> => ({
+  members: health(NOW).members.map((each, at) => (at === 0 ? { ...each, ...more } : each)),
+});
+const certificate = (fromDays: number, untilDays: number) =>
+  first({ certificate: { from: NOW + fromDays * DAY_MS, until: NOW + untilDays * DAY_MS } });
+
+test.for<[string, Report, string[]]>([
+  ["all members up", reportOf({}), []],
+  ["an unreachable member", reportOf(first({ state: "unreachable" })), ["m1 is unreachable"]],
+  [
+    "a member that the check lacks",
+    reportOf({ members: health(NOW).members.slice(1) }),
+    ["m1 has not been checked"],
+  ],
+  [
+    "no quorum",
+    reportOf({ hasQuorum: false, ...first({ state: "no-leader" }) }),
+    ["the cluster has lost its quorum, or m1 is cut off from it", "m1 has no leader"],
+  ],
+  [
+    "a removed member's alarm",
+    reportOf({ alarms: [{ member: "f", type: "NOSPACE" }] }),
+    ["member f has raised the NOSPACE alarm"],
+  ],
+  [
+    "a year's certificate near its end",
+    reportOf(certificate(-340, 25)),
+    ["a certificate of m1 expires at 2026-01-26 00:00 UTC"],
+  ],
+  ["a decade's certificate with two months left", reportOf(certificate(-3600, 60)), []],
+  ["a day's certificate at half of its life", reportOf(certificate(-0.5, 0.5)), []],
+  [
+    "an expired certificate",
+    reportOf(certificate(-9, -1)),
+    ["a certificate of m1 expired at 2025-12-31 00:00 UTC"],
+  ],
+  [
+    "a failed backup",
+    reportOf({}, { backupFailure: { time: NOW, reason: "disk full" } }),
+    ["the last backup failed: disk full"],
+  ],
+  ["a vacancy", reportOf({}, { size: 5 }), ["waiting for 2 machines to join"]],
+])("the problems of a cluster with %s are named, and survive the message's encoding", ([, report, texts]) => {
+  const { state, problems } = judgeHealth(report, NOW, NOW);
+  expect([state, problems.map(({ text }) => text)]).toEqual([
+    texts.length === 0 ? "healthy" : "degraded",
+    texts,
+  ]);
+  expect(parseMessage(JSON.stringify(report))).toEqual(report);
+});
+
+test.for<[string, Report, number]>([
+  ["its last report", reportOf({}), NOW],
+  [
+    "a check that a later resize has repeated",
+    reportOf({}, { time: NOW + SILENT_AFTER_MS }),
+    NOW + SILENT_AFTER_MS,
+  ],
+  ["a report from a clock that is a day ahead", reportOf({ time: NOW + DAY_MS }), NOW],
+])("a cluster is silent 15 minutes after %s", ([, report, reportedAt]) => {
+  const states = [-1, 0].map((ms) => judgeHealth(report, reportedAt, NOW + SILENT_AFTER_MS + ms).state);
+  expect(states).toEqual(["healthy", "silent"]);
+});
+
+test("a cluster that no member has checked is silent", () => {
+  expect(judgeHealth(reportOf({}, { health: undefined }), NOW, NOW)).toMatchObject({
+    state: "silent",
+    checkedAt: undefined,
+  });
+});
+
+test("clients avoid a corrupt member, but not a full one, and none without a quorum", () => {
+  const alarms = [
+    { member: "a2", type: "CORRUPT" },
+    { member: "a3", type: "NOSPACE" },
+  ];
+  const found = health(NOW, { alarms, ...first({ state: "unreachable" }) });
+  expect([unhealthyMembers(found), unhealthyMembers({ ...found, hasQuorum: false })]).toEqual([
+    ["a1", "a2"],
+    [],
+  ]);
+});
+
+test.for<object>([
+  { by: "\x1b[2J" },
+  { alarms: [{ member: "a1", type: "<b>" }] },
+  { healingFault: "a\nb" },
+  { members: [{ id: "a1", state: "fine" }] },
+  { members: [{ id: "a1", state: "up", version: "3.5 $(id)" }] },
+  { members: [{ id: "a1", state: "up", certificate: { from: 0, until: 9e15 } }] },
+])("a report whose health has %j is refused", (found) => {
+  expect(() => parseMessage(JSON.stringify(reportOf(found)))).toThrow("the message's");
+});
