@@ -8,3 +8,9 @@ export function stopClock(...more: readonly Faked[]): void {
   vi.useFakeTimers({ toFake: ["performance", ...more] });
   onTestFinished(() => void vi.useRealTimers());
 }
+
+/** Makes each reading of `performance.now()` take `ms`, so the scheduler slices work alike on every machine. */
+export function stepClock(ms: number): void {
+  let now = performance.now();
+  vi.spyOn(performance, "now").mockImplementation(() => (now += ms));
+}

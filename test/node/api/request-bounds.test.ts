@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { parseMediaType } from "#node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
+import { stepClock } from "#test/support/stop-clock.ts";
 import type { Method } from "#wire/grpc/service.ts";
 import {
   newCompare,
@@ -72,6 +73,7 @@ test("the gateway delays the rejection of a very large body, but not of a small 
 });
 
 test("the gateway yields to the event loop between the many requests of one body", async () => {
+  stepClock(0.1);
   let count = 0;
   let countAtNextTurn = 0;
   const counting: Method = {

@@ -1,4 +1,5 @@
 import * as fc from "fast-check";
+import { stepClock } from "#test/support/stop-clock.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { Documentation } from "#wire/web/documentation.ts";
@@ -72,8 +73,7 @@ test("no query makes the search fail or adds markup to its page", async () => {
 
 test("building the search index lets other work run", async () => {
   // Each step uses up a turn, however fast the machine is.
-  let now = performance.now();
-  vi.spyOn(performance, "now").mockImplementation(() => (now += 10));
+  stepClock(10);
   let turns = 0;
   const count = (): void => {
     turns++;
@@ -99,6 +99,7 @@ test("the search index is built once at the first query, and freed when nobody s
 });
 
 test("a search is answered before the searches of a client that has sent many", async () => {
+  stepClock(1);
   spyOnBuilds();
   const documentation = new Documentation([], "/");
   const order: string[] = [];

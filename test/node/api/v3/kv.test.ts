@@ -1,5 +1,6 @@
 /** Puts, reads, deletes, transactions and compactions, and what is refused before it gets into the log. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { stepClock } from "#test/support/stop-clock.ts";
 import {
   type Compare,
   CompareTarget,
@@ -196,6 +197,7 @@ const ALL_KEYS = { key: bytes("k"), rangeEnd: bytes("l") };
 
 test("a short read is answered before the long reads that began a turn earlier", async () => {
   const { api } = openWithKeys(30_000);
+  stepClock(1);
   const order: string[] = [];
   const requestRange = newRangeRequest(ALL_KEYS);
   const long = [
