@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
-import { stepClock } from "#test/support/stop-clock.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Lane, ownLane } from "#lib/limits/scheduler.ts";
+import { stepClock } from "#test/support/stop-clock.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 import { SearchIndex } from "#wire/web/search-index.ts";

@@ -14,8 +14,8 @@ import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import type { Message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
+import { Lab, neverAsked, type Place, until, write } from "#test/node/member/running.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
-import { Lab, neverAsked, type Place, until, write } from "./running.ts";
 
 let lab: Lab;
 let place: Place;

@@ -1,9 +1,9 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
+import { type Outcome, quorate, serveHttp } from "#test/cli/support/command.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { type Outcome, quorate, serveHttp } from "../support/command.ts";
 
 const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcdef";
 

@@ -5,11 +5,18 @@ import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import {
+  decode,
+  isTruncated,
+  queryFor,
+  rcodeOf,
+  TcpClient,
+  UdpClient,
+} from "#test/discovery/dns/support/ask.ts";
+import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { domainOf } from "../support/token-label.ts";
-import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 /** Enough source ports to reach every thread. */
