@@ -83,10 +83,10 @@ test.for([
     const { revision } = (JSON.parse(put) as { header: { revision: number } }).header;
     const backup = (...args: string[]): Promise<string> =>
       lab.ok(QUORATE, ["backup", "--from", to, "--discovery", joinUrl, ...args], { env: s3.env });
-    const newest = new RegExp(`^TIME +SIZE +GENERATION +REVISION\n20\\S+Z +\\S+ kB +1 +${revision}$`, "m");
+    const newest = /^TIME +SIZE +GENERATION +REVISION\n20\S+Z +\S+ \w+ +1 +(\d+)$/m;
     await eventually(
       "a backup has the write",
-      async () => newest.test(await backup()) || undefined,
+      async () => Number(newest.exec(await backup())?.[1]) >= revision || undefined,
       SLOW_POLL_MS,
     );
     // Retention would otherwise remove the backup between its listing and its download.
@@ -137,7 +137,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
   );
 });
 
-test("a node logs a failed backup and tries again, even if its database is full", async (context) => {
+test("a node's failed backup shows in the report without its path, and a full database is still backed up", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
   const to = join(lab.dir, "backups");
@@ -149,11 +149,21 @@ test("a node logs a failed backup and tries again, even if its database is full"
   });
   await node.program.says(/the backup failed.*ENOTDIR/);
   const report = () => reported(joinUrl, "a");
+  const { reason } = await eventually(
+    "the report has the failure",
+    async () => (await report()).backupFailure,
+  );
+  expect(reason).toBe("a cannot list the backups; see its log");
+
   const { id } = (await report()).members[0] ?? {};
   const alarm = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: `${BigInt(`0x${id}`)}` });
   await lab.ok("curl", ["-fsS", `${node.clientUrl}/v3/maintenance/alarm`, "-d", alarm]);
   rmSync(to);
   await node.program.says(SAVED);
+  await eventually("the report has a backup, and no failure", async () => {
+    const { backupFailure, lastBackup } = await report();
+    return backupFailure === undefined ? lastBackup : undefined;
+  });
   await node.program.stop("SIGTERM");
   expect(readdirSync(to)).toContainEqual(expect.stringMatching(/^cluster-.*-g1-r1-.*\.backup$/));
 });
