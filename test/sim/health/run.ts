@@ -67,7 +67,7 @@ const SCENES = {
     const flap = async (): Promise<void> => {
       for (let count = 0; count < 60; count++) {
         victim.state = count % 2 === 0 ? "up" : "down";
-        await world.time.sleep(20_000);
+        await (victim.state === "down" ? after(world, 20_000, "degraded member") : world.time.sleep(20_000));
       }
     };
     await flap();
