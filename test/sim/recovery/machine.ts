@@ -31,6 +31,8 @@ export class Machine {
   offUntilMs = 0;
   /** The last time at which this machine did not reach a serving majority of the cluster. */
   readonly #aloneMs = new Map<ModelCluster, number>();
+  /** The clusters that a report has named to this machine. */
+  readonly #shown = new Set<string | undefined>();
   readonly #world: RecoveryWorld;
   #staged: { data: Data; proposal?: KeptReport; isAccepted?: boolean } | undefined;
   /** Rises with every crash. */
@@ -143,6 +145,7 @@ export class Machine {
         read: async () => {
           const state = await world.request(this.url, travel);
           const { data } = this;
+          for (const id of [state.report?.clusterId, ...(state.report?.replaces ?? [])]) this.#shown.add(id);
           const isNewest = trustedReport(data?.report, state.report) === state.report;
           if (
             data !== undefined &&
@@ -240,6 +243,11 @@ export class Machine {
         },
       install: () => {
         const staged = must(this.#staged, () => "nothing is staged");
+        check(
+          this.#shown.has(staged.data.cluster.id),
+          "token-decides",
+          `${this.url} installs an unreported cluster`,
+        );
         if (!hasStaged) states.add("finishedAfterCrash");
         if (staged.isAccepted !== true) this.#checkFirst(staged.data.cluster);
         staged.isAccepted = true;
