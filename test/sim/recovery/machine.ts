@@ -273,6 +273,8 @@ export class Machine {
           ({ first, hasServed }) => hasServed === true && first?.replaces?.includes(id) === true,
         );
         check(isReplaced, "data-stays", `${this.url} moves data aside that no running cluster has replaced`);
+        const isKept = this.data?.report?.replaces?.includes(id) === true;
+        check(isKept, "report-is-kept", `${this.url} would have started again without the service`);
         states.add("movedAside");
         this.data = undefined;
       },
