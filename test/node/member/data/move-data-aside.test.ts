@@ -9,7 +9,7 @@ import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";
-const logger = { warn: vi.fn() };
+const logger = { warn: vi.fn<() => void>() };
 
 function folders(walDir = "") {
   const config = { dataDir: temporaryFolder(), walDir };
