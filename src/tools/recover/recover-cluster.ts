@@ -23,6 +23,8 @@ const POLL_MS = 1000;
 export const ANSWER_MS = QUIET_READ_MS + 10_000;
 /** The command ends if the machines make no progress for this long. They continue without it. */
 const STALL_MS = 180_000;
+/** A destination can hang for ever. After this long, the plan uses the data that has been offered. */
+const SEARCH_MS = 600_000;
 
 interface TokenState {
   readonly report: Report | undefined;
@@ -108,14 +110,15 @@ export class Recovery {
       if (chosen !== undefined) continue;
       const hasData = offers.some(({ source }) => source !== undefined);
       const isOver = clock.now() - sinceMs >= (hasData ? waitMs : Math.max(waitMs, ANSWER_MS));
-      const decision = planRecovery(report, offers, isOver);
+      const answers = hasData && clock.now() - sinceMs >= SEARCH_MS ? offers.map(withoutSearch) : offers;
+      const decision = planRecovery(report, answers, isOver);
       const busy = offers.filter(({ state }) => state === "searching").map(({ time }) => time);
       if (decision.type === "wait" && !isOver) this.#show(decision.reason);
       else if (decision.type === "wait") this.#await(decision.reason, Math.min(...busy));
       else if (decision.type === "recover" && keyOf(decision) === accepted)
         await token.post({ ...decision.order, call, time: this.#orderTime() }).catch(ignoreOutage);
       else {
-        for (const line of describeOffers(report, offers)) print(line);
+        for (const line of describeOffers(report, answers)) print(line);
         if (decision.type !== "recover") refuse(decision.reason);
         for (const line of decision.summary) print(line);
         // The offers are read again, because they may change while the operator decides.
@@ -197,6 +200,11 @@ export class Recovery {
 }
 
 const keyOf = ({ order }: RecoveryPlan): string => `${order.machine} ${order.revision}`;
+
+function withoutSearch(offer: Offer): Offer {
+  if (offer.state !== "searching") return offer;
+  return { ...offer, state: "ready", problem: "it has not finished checking the backups" };
+}
 
 function ignoreOutage(error: unknown): void {
   if (!(error instanceof EnvironmentError)) throw error;

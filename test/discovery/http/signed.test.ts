@@ -392,3 +392,13 @@ test("the service relays the newest messages of a recovery, until a report of th
   expect((await post(report(now, 2))).recovery).toHaveLength(2);
   expect((await post(report(now, 1, { generation: 2 }))).recovery).toBeUndefined();
 });
+
+test("a stranger cannot fill a roll call with the offers to an earlier one", async () => {
+  const { key, send, now } = await open();
+  const offer = (machine: string, call: number): Envelope =>
+    key.sign({ purpose: "offer", time: now, call, machine, name: "m", generation: 1, state: "ready" });
+  await send(report(now, 1));
+  await send({ purpose: "rollCall", time: now });
+  for (let machine = 0; machine < 30; machine++) await send(offer(`${machine}`, now - 1));
+  expect(await send(offer("a", now))).toBe(200);
+});

@@ -229,7 +229,8 @@ export class Machine {
         this.#staged = { data: { cluster, memberId: member.id, revision } };
         hasStaged = true;
         alive(100);
-        return { cluster: { clusterId: cluster.id, members: [reported(member, false)] }, revision };
+        const sourceId = "cluster" in source ? source.cluster.id : source.clusterId;
+        return { cluster: { clusterId: cluster.id, members: [reported(member, false)] }, revision, sourceId };
       },
       propose: (report) => {
         const staged = must(this.#staged, () => "nothing is staged");

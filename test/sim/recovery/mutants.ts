@@ -9,8 +9,8 @@ const BUGS: readonly (readonly [name: string, file: string, text: string, replac
   [
     "the chosen machine trusts the order about the quorum",
     STANDBY,
-    "if (!(await this.#hasQuorum())) return order;",
-    "return order;",
+    " && !(await this.#hasQuorum())) return order;",
+    ") return order;",
   ],
   [
     "the report is sent although the quorum has returned",

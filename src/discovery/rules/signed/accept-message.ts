@@ -244,7 +244,9 @@ function relay(
   const { recovery: all = [] } = cluster.signed;
   const earlier = all.find((each) => slotOf(anyMessageIn(each)) === slotOf(message));
   if (earlier !== undefined && anyMessageIn(earlier).time >= message.time) return { state: cluster };
-  // A roll call makes all offers obsolete.
+  // A roll call makes all earlier offers obsolete, and their replays must not use up its places.
+  const call = all.map(anyMessageIn).find(({ purpose }) => purpose === "rollCall");
+  if (message.purpose === "offer" && message.call < (call?.time ?? 0)) return { state: cluster };
   const others = all.filter(
     (each) => each !== earlier && !(message.purpose === "rollCall" && anyMessageIn(each).purpose === "offer"),
   );

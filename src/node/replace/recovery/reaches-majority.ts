@@ -22,7 +22,11 @@ export async function reachesMajority(
   for (const { clusterId, members } of (await Promise.all(known.map(viewsOf))).flat()) {
     if (formatId(clusterId) !== own?.clusterId && formatId(clusterId) !== report?.clusterId) continue;
     const voters = members.filter(({ isLearner }) => !isLearner);
-    const answers = await Promise.all(voters.map(viewsOf));
+    // This member may have been given a dead one's address, and must not count twice.
+    const elsewhere = voters.map(({ peerUrls }) => ({
+      peerUrls: peerUrls.filter((url) => !own?.peerUrls.includes(url)),
+    }));
+    const answers = await Promise.all(elsewhere.map(viewsOf));
     const up = voters.filter(
       ({ id }, at) =>
         formatId(id) === own?.memberId || answers[at]?.some((view) => view.clusterId === clusterId),

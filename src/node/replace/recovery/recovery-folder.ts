@@ -134,13 +134,13 @@ export class RecoveryFolder implements RecoveryDisk {
       this.#takeLock();
       makeDirectory(this.#folder);
       const copy = join(this.#folder, "source.db");
-      const path = await this.#sourceFile(revision, isOurs, copy);
+      const { path, sourceId } = await this.#sourceFile(revision, isOurs, copy);
       const founded = foundCluster(new Map([[name, peerUrls]]), randomBytes(16).toString("hex"));
       const target = { dataDir: this.#folder, walDir: this.#staged.wal };
       const first = await restoreMember({ path, founded, name, ...target, bumpTo, clearsAlarms: true });
       rmSync(copy, { force: true });
       const members = founded.members.map((member) => ({ ...member, id: formatId(member.id) }));
-      return { cluster: { clusterId: formatId(founded.id), members }, revision: first };
+      return { cluster: { clusterId: formatId(founded.id), members }, revision: first, sourceId };
     } catch (error) {
       throw diskError(error);
     }
@@ -200,20 +200,25 @@ export class RecoveryFolder implements RecoveryDisk {
     else onDisk(() => rmSync(this.#own.member, { recursive: true, force: true }));
   }
 
-  async #sourceFile(revision: number, isOurs: ClusterFilter, copy: string): Promise<string> {
+  async #sourceFile(
+    revision: number,
+    isOurs: ClusterFilter,
+    copy: string,
+  ): Promise<{ path: string; sourceId: string }> {
     const { snapshots } = this.#own;
     const member = this.member();
     const own =
       member && isOurs(member.clusterId)
         ? readable(() => readPosition(snapshots, member.memberId))
         : undefined;
-    if (own !== undefined && own.index > 0 && own.revision >= revision)
-      return own.isBbolt ? join(snapshots, "db") : (await exportDatabase(snapshots, copy)).path;
+    if (member !== undefined && own !== undefined && own.index > 0 && own.revision >= revision) {
+      const path = own.isBbolt ? join(snapshots, "db") : (await exportDatabase(snapshots, copy)).path;
+      return { path, sourceId: member.clusterId };
+    }
     const { store, backups } = await this.#backupsAfter(revision - 1, isOurs);
     if (store === undefined)
       throw new RefusedError("backup_missing", `this machine no longer has revision ${revision}`);
-    await this.#fetch(store, backups, copy);
-    return copy;
+    return { path: copy, sourceId: (await this.#fetch(store, backups, copy)).clusterId };
   }
 
   async #backupsAfter(
@@ -221,12 +226,22 @@ export class RecoveryFolder implements RecoveryDisk {
     isOurs: ClusterFilter,
   ): Promise<{ store: BackupStore | undefined; backups: Backup[] }> {
     const store = await this.#options.backups();
-    const all = (await store?.list()) ?? [];
+    const all = (await store?.list().catch(this.#concealed("list the backups"))) ?? [];
     return { store, backups: all.filter((each) => each.revision > revision && isOurs(each.clusterId)) };
   }
 
   #fetch(store: BackupStore, backups: readonly Backup[], file: string): Promise<Backup> {
-    return store.fetch(backups, file, (error) => this.#options.logger.warn("skipped a backup", { error }));
+    return store
+      .fetch(backups, file, (error) => this.#options.logger.warn("skipped a backup", { error }))
+      .catch(this.#concealed("fetch an intact backup"));
+  }
+
+  /** Anybody with the token's URL reads the offers, so they name no bucket or account. */
+  #concealed(step: string): (error: unknown) => never {
+    return (error) => {
+      this.#options.logger.warn(`cannot ${step} for a recovery`, { error });
+      throw new EnvironmentError("backup_failed", `cannot ${step}; see its log`);
+    };
   }
 
   #takeLock(): void {

@@ -28,12 +28,17 @@ export interface RecoveryDisk {
   /**
    * Builds a cluster of one member with new IDs beside the member's data, from data that has at least `revision`.
    * @param bump Maps the revision of that data to the first one of the new cluster.
+   * @returns also the ID of the cluster that the data came from.
    */
   stage(
     revision: number,
     isOurs: ClusterFilter,
     bump: (latest: number) => number,
-  ): Promise<{ readonly cluster: Pick<Report, "clusterId" | "members">; readonly revision: number }>;
+  ): Promise<{
+    readonly cluster: Pick<Report, "clusterId" | "members">;
+    readonly revision: number;
+    readonly sourceId: string;
+  }>;
   /** Signs the first report of the staged cluster, and stores it durably. */
   propose(report: Omit<Report, "token">): void;
   /** @returns with `isAccepted` once `install` has begun. */

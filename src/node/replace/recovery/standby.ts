@@ -121,13 +121,13 @@ export class Standby {
     };
     keepAnswering().catch(() => undefined);
     try {
-      const { cluster, revision } = await disk.stage(
+      const { cluster, revision, sourceId } = await disk.stage(
         order.revision,
         this.#isOurs,
         (latest) =>
           Math.max(order.generation, Math.floor(latest / GENERATION_REVISIONS) + 1) * GENERATION_REVISIONS,
       );
-      disk.propose({ ...this.#firstReport(order, cluster), time: clock.date() });
+      disk.propose({ ...this.#firstReport(order, cluster, sourceId), time: clock.date() });
       logger.info("prepared the data of a new cluster", { "cluster-id": cluster.clusterId, revision });
       staging.isOver = true;
       if (!(await this.#commit(order)))
@@ -143,13 +143,19 @@ export class Standby {
     if (this.#failure?.call === order.call) await this.#answer(false);
   }
 
-  #firstReport(order: RecoveryOrder, cluster: Pick<Report, "clusterId" | "members">): ReportContent {
+  #firstReport(
+    order: RecoveryOrder,
+    cluster: Pick<Report, "clusterId" | "members">,
+    sourceId: string,
+  ): ReportContent {
     const last = this.#report;
     const replaced = [
       ...(last?.replaces ?? []),
       ...order.replaces,
       last?.clusterId ?? [],
       this.#member?.clusterId ?? [],
+      // If the token was lost together with all machines, only the backup names the old cluster.
+      sourceId,
     ];
     return {
       ...nextReport(cluster, last, undefined, this.#descriptor),
@@ -178,6 +184,7 @@ export class Standby {
       if (isAccepted) break;
       if (problem !== undefined) wait(problem);
       else if (order === undefined || (this.#report?.generation ?? 0) >= generation) break;
+      else if (this.#isQuorumOffered(order)) break;
       else if ((await this.#hasQuorum()) || !isValidAt(order, clock.date())) break;
       else await token.post(envelope).catch((error: unknown) => wait(explained(error)));
     }
@@ -194,9 +201,16 @@ export class Standby {
       return undefined;
     if (!isValidAt(order, this.#ports.clock.date()) || order.generation <= (this.#report?.generation ?? 0))
       return undefined;
-    if (!(await this.#hasQuorum())) return order;
+    if (!this.#isQuorumOffered(order) && !(await this.#hasQuorum())) return order;
     this.#giveUp(order, "the quorum has returned");
     return undefined;
+  }
+
+  /** Members that return after the order may reach each other and the service, but not this machine. */
+  #isQuorumOffered({ call }: RecoveryOrder): boolean {
+    return this.#recovery.some(
+      (each) => each.purpose === "offer" && each.call === call && each.state === "quorum",
+    );
   }
 
   #giveUp({ call }: RecoveryOrder, problem: string): void {

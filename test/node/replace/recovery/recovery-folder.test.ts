@@ -14,6 +14,9 @@ import { report } from "#test/discovery/support/signed-messages.ts";
 import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { encryptedFormat } from "#wire/backup/backup-format.ts";
+import { BackupStore } from "#wire/backup/backup-store.ts";
+import { DirectoryDestination } from "#wire/backup/directory-destination.ts";
 import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -118,4 +121,20 @@ test("a recovery refuses a data directory that is in use, and data that is too o
   expect(() => open().position()).toThrow("CORRUPT");
   writeFileSync(join(paths.snapshots, "db"), "garbage");
   expect(() => open().position()).toThrow("cannot use the database");
+});
+
+test("a failure of the backups names their location only in the log, because offers are public", async () => {
+  const { config, paths } = await survivor();
+  const logged: unknown[] = [];
+  const logger = { ...silentLogger, warn: (_: string, fields?: object) => void logged.push(fields) };
+  const find = (location: string): Promise<unknown> => {
+    const store = new BackupStore(new DirectoryDestination(location), encryptedFormat(key));
+    const folder = new RecoveryFolder({ config, key, backups: () => Promise.resolve(store), logger });
+    return folder.findBackup(0, () => true);
+  };
+  await expect(find(join(paths.snapshots, "db"))).rejects.toThrow(/^cannot list the backups; see its log$/);
+  expect(logged).toMatchObject([{ error: { message: expect.stringContaining(paths.snapshots) as string } }]);
+  const name = encryptedFormat(key).nameOf({ time: 0, clusterId: "c1", generation: 1, revision: 1 });
+  writeFileSync(join(config.dataDir, name), "damaged");
+  await expect(find(config.dataDir)).rejects.toThrow(/^cannot fetch an intact backup; see its log$/);
 });
