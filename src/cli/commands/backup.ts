@@ -98,10 +98,12 @@ async function read(
   const isCluster = discovery !== "";
   const format = isCluster ? clusterFormat(discovery, secretFile) : registryFormat(secretFile);
   const store = new BackupStore(await openDestination(from), format);
-  const backups = (await store.list()).filter((each) => time === "" || timeText(each.time) === time);
+  const all = await store.list();
+  const backups = all.filter((each) => time === "" || timeText(each.time) === time);
   if (backups.length === 0) {
     const wanted = `${isCluster ? "this cluster" : "the registry"}${time && ` from ${time}`}`;
-    const advice = isCluster ? "check the location and the join URL" : "for a cluster's, add --discovery";
+    const elsewhere = isCluster ? "check the location and the join URL" : "for a cluster's, add --discovery";
+    const advice = all.length > 0 ? "omit --time and FILE to list the times" : elsewhere;
     throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}; ${advice}`);
   }
   if (file !== undefined) {

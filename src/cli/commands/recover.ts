@@ -17,7 +17,7 @@ import { readKey, SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/se
 
 const FLAGS = {
   Recovery: {
-    discovery: text("the cluster's join URL; required", "", "JOIN_URL"),
+    discovery: text("join URL; defaults to ETCD_DISCOVERY", "", "JOIN_URL"),
     ...SECRET_FLAGS,
     yes: withoutVariable(boolean("accept the plan and its loss without asking")),
     wait: withoutVariable(
@@ -56,9 +56,9 @@ export const recover = defineCommand({
     '# Recover although the discovery service has also lost its registry\nquorate recover --discovery "$JOIN_URL" --size 3',
   ],
   async run(values) {
-    if (values.discovery === "")
-      throw new UsageError("--discovery is missing: set it to the cluster's join URL");
-    const { url, key } = readJoinUrl(values.discovery, secretFrom(values.secretFile));
+    const discovery = values.discovery || (process.env["ETCD_DISCOVERY"] ?? "");
+    if (discovery === "") throw new UsageError("--discovery is missing: set it to the cluster's join URL");
+    const { url, key } = readJoinUrl(discovery, secretFrom(values.secretFile));
     if (key === undefined)
       throw new UsageError(
         "--discovery is an open token, which cannot recover a cluster; see `quorate docs cluster/lost-quorum without-a-join-url`",

@@ -31,7 +31,7 @@ import { waitLog } from "./wait-log.ts";
 /** A member normally starts within this many polls, so they are quick and not logged. */
 const QUIET_POLLS = 100;
 /** The pause after a failure that needs the operator, such as a wrong secret or an unreadable certificate. */
-const RETRY_MS = 30_000;
+export const RETRY_MS = 30_000;
 
 interface Started {
   readonly clusterId: bigint;

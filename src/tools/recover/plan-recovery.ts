@@ -82,7 +82,9 @@ export function planRecovery(
 
 /** A line for each machine that has answered, and for each reported member that has not. */
 export function describeOffers(report: Report | undefined, offers: readonly Offer[]): readonly string[] {
-  const silent = report?.members.filter(({ id }) => !offers.some(({ machine }) => machine === id)) ?? [];
+  // A quorum ends the roll call at once, before the other members have read it.
+  const awaited = offers.some(({ state }) => state === "quorum") ? [] : (report?.members ?? []);
+  const silent = awaited.filter(({ id }) => !offers.some(({ machine }) => machine === id));
   const rows = [
     ...offers.map(({ name, state, source, problem }) => {
       const has =

@@ -36,3 +36,8 @@ test.for([
   expect(outcome).toMatchObject({ code, stdout: "", stderr: expect.stringContaining(advice) });
   expect(outcome.stderr).not.toContain(KEY.reveal());
 });
+
+test("quorate recover reads the join URL from ETCD_DISCOVERY, as a member does", async () => {
+  const { stderr } = await quorate(["recover"], { env: { ETCD_DISCOVERY: WORDS["BARE_URL"] ?? "" } });
+  expect(stderr).toContain("its secret is missing");
+});

@@ -3,7 +3,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { Joiner } from "#node/replace/joiner.ts";
-import { accompanyNode } from "#node/replace/native-join.ts";
+import { accompanyNode, guardNode } from "#node/replace/native-join.ts";
 import { PeerProbe } from "#node/replace/peer-probe.ts";
 import { Replacement } from "#node/replace/replacement.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
@@ -50,6 +50,19 @@ test("a wrong secret prevents only the reports of a running member, not its prom
   const line = await firstLine({ ...config, discoverySecret: new TokenKey().reveal() });
   expect(line).toMatch(/failed to report the members.*the secret does not belong/);
   expect(finish).toHaveBeenCalled();
+});
+
+test("a machine with a wrong secret does not log that its member keeps running before it has one", async () => {
+  const [lines, stop] = [[] as string[], new AbortController()];
+  const logger = createLogger("info", (line) => void lines.push(line));
+  const watching = guardNode(
+    { ...config, discoverySecret: new TokenKey().reveal() },
+    logger,
+    stop.signal,
+  ).watch();
+  await new Promise(setImmediate);
+  stop.abort();
+  expect([await watching, lines]).toEqual([false, []]);
 });
 
 test("a name with a comma is rejected before a join asks or changes anything", () => {

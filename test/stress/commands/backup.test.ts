@@ -23,11 +23,12 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   const backup = (...args: string[]) =>
     quorate(["backup", "--from", folder, "--discovery", joinUrlOf(key), ...args]);
   const [first, second, none] = [join(folder, "1.db"), join(folder, "2.db"), join(folder, "none.db")];
-  const [listed, fetched, , foreign] = await Promise.all([
+  const [listed, fetched, , foreign, mistimed] = await Promise.all([
     backup(),
     backup(second),
     backup("--time=2026-01-01T00:00:00Z", first),
     backup("--discovery", joinUrlOf(new TokenKey()), none),
+    backup("--time=yesterday", none),
   ]);
   expect(listed.stdout.split("\n")).toEqual([
     "TIME                  SIZE  GENERATION  REVISION",
@@ -41,6 +42,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   expect([first, second].map((file) => readFileSync(file, "utf8"))).toEqual(["data 1", "data 2"]);
   expect([foreign.code, existsSync(none)]).toEqual([1, false]);
   expect(foreign.stderr).toContain("has no backup of this cluster");
+  expect(mistimed.stderr).toContain("from yesterday; omit --time and FILE to list the times");
 });
 
 test.for([

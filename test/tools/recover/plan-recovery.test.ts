@@ -90,3 +90,7 @@ test("the plan of a recovery lists each machine's problem, and each silent membe
     "  m2  member a2 does not answer",
   ]);
 });
+
+test("a refusal because of a quorum does not call members silent that have had no time to answer", () => {
+  expect(describeOffers(REPORT, [offer("a1", { state: "quorum" })])).toEqual(["  a1  reaches a majority"]);
+});

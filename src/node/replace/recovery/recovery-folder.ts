@@ -111,6 +111,8 @@ export class RecoveryFolder implements RecoveryDisk {
 
   async findBackup(revision: number, isOurs: ClusterFilter): Promise<RecoverySource | undefined> {
     const { store, backups } = await this.#backupsAfter(revision, isOurs);
+    if (store !== undefined && backups.length === 0 && revision < 0)
+      throw new RefusedError("backup_missing", "its --backup-to has no backup of this cluster");
     if (store === undefined || backups.length === 0) return undefined;
     onDisk(() => makeDirectory(this.#folder));
     const folder = onDisk(() => mkdtempSync(join(this.#folder, "check-")));

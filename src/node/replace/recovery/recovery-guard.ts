@@ -5,7 +5,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { encryptedFormat } from "#wire/backup/backup-format.ts";
 import { BackupStore } from "#wire/backup/backup-store.ts";
 import { openDestination } from "#wire/backup/open-destination.ts";
-import { persist } from "../accompany-member.ts";
+import { persist, RETRY_MS } from "../accompany-member.ts";
 import { clusterAccess, credentialsIn } from "../cluster-access.ts";
 import { clockUntil, type JoinerOptions } from "../joiner.ts";
 import { PeerProbe } from "../peer-probe.ts";
@@ -35,11 +35,7 @@ export class RecoveryGuard {
       this.#options.logger.warn(
         "ignoring --force-new-cluster, which would remove the other members; with a join URL, run `quorate recover` instead",
       );
-    try {
-      this.#open();
-    } catch (error) {
-      if (!(error instanceof EnvironmentError || error instanceof RefusedError)) throw error;
-    }
+    this.#tryOpen();
     await this.#opened?.standby.settle(this.#hasStopped || this.#opened.folder.isStopped);
   }
 
@@ -48,6 +44,8 @@ export class RecoveryGuard {
     const { logger } = this.#options;
     const { signal } = this.#closing;
     await persist("watch for a recovery", { logger, signal }, async () => {
+      // The joiner or the reporter names a wrong secret or certificate, and only they know whether a member runs.
+      while (!this.#tryOpen()) await clockUntil(signal).sleep(RETRY_MS);
       const reason = await this.#open().standby.watch();
       signal.throwIfAborted();
       logger.warn("stopping for a recovery", { reason });
@@ -74,6 +72,16 @@ export class RecoveryGuard {
 
   close(reason?: unknown): void {
     this.#closing.abort(reason);
+  }
+
+  #tryOpen(): boolean {
+    try {
+      this.#open();
+      return true;
+    } catch (error) {
+      if (!(error instanceof EnvironmentError || error instanceof RefusedError)) throw error;
+      return false;
+    }
   }
 
   #open(): { readonly standby: Standby; readonly folder: RecoveryFolder } {

@@ -23,7 +23,10 @@ export interface RecoveryDisk {
   keep(report: KeptReport): void;
   /** The position of the member's database, which may be in use. Undefined if it has applied nothing. */
   position(): RecoverySource | undefined;
-  /** The newest intact backup, among those after `revision`. */
+  /**
+   * The newest intact backup, among those after `revision`, which is -1 on a machine without data.
+   * @throws RefusedError if that machine's location has none, because the location may be wrong.
+   */
   findBackup(revision: number, isOurs: ClusterFilter): Promise<RecoverySource | undefined>;
   /**
    * Builds a cluster of one member with new IDs beside the member's data, from data that has at least `revision`.

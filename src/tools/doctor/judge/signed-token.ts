@@ -96,6 +96,8 @@ function judgeState(
     // Other checks cover a vacancy, and an adopted cluster whose members do not report yet.
     const current = problems
       .slice(0, state === "silent" ? 1 : undefined)
+      // Without a quorum, a new machine cannot replace a member.
+      .filter(({ kind }) => kind !== "member" || report.health?.hasQuorum !== false)
       .flatMap(({ kind, text }) => (kind === "vacancy" || checkedAt === undefined ? [] : [{ kind, text }]));
     const fault = report.health?.healingFault;
     return {

@@ -138,3 +138,14 @@ test("a failure of the backups names their location only in the log, because off
   writeFileSync(join(config.dataDir, name), "damaged");
   await expect(find(config.dataDir)).rejects.toThrow(/^cannot fetch an intact backup; see its log$/);
 });
+
+test("a machine without data says that its backup location is empty, but does not publish the location", async () => {
+  const config = { ...nodeConfig(), dataDir: temporaryFolder() };
+  const store = new BackupStore(new DirectoryDestination(temporaryFolder()), encryptedFormat(key));
+  const backups = () => Promise.resolve(store);
+  const folder = new RecoveryFolder({ config, key, backups, logger: silentLogger });
+  await expect(folder.findBackup(-1, () => true)).rejects.toThrow(
+    /^its --backup-to has no backup of this cluster$/,
+  );
+  await expect(folder.findBackup(100, () => true)).resolves.toBeUndefined();
+});

@@ -104,6 +104,7 @@ test.for<[string, Partial<Health>, number, string[]]>([
   ["is healthy", {}, 0, []],
   ["has an unreachable member", down(2), 0, ["warning cluster_degraded"]],
   ["has lost its quorum", { hasQuorum: false }, 0, ["error cluster_degraded"]],
+  ["has lost its quorum and a member", { ...down(2), hasQuorum: false }, 0, ["error cluster_degraded"]],
   ["has been silent for a day", down(2), DAY_MS, ["warning cluster_silent"]],
   ["could not replace a member", { healingFault: "no certificate; set one" }, 0, ["error cannot_heal"]],
 ])("doctor tells from the token alone that a cluster %s", ([, found, now, codes]) => {
