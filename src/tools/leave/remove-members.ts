@@ -7,6 +7,7 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import type { OperatorAccess } from "#node/replace/cluster-access.ts";
 import { labelOf } from "#node/replace/decide-join.ts";
+import { explainFailure } from "#node/replace/health/explain-failure.ts";
 import { clockUntil, closing } from "#node/replace/joiner.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { Departure, type DepartureEvents } from "./departure.ts";
@@ -46,9 +47,13 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
       return await work(new Departure(cluster, clockUntil(signal), events, timeoutMs / 2));
     } catch (error) {
       if (!signal.aborted) throw error;
+      const advice =
+        explainFailure(reason).cause === "no_leader"
+          ? "start the stopped members, or see `quorate docs cluster/lost-quorum`"
+          : "it is safe to repeat the command";
       throw new EnvironmentError(
         "timeout",
-        `not finished after ${formatDuration(timeoutMs)}: ${reason || "the members do not answer"}; it is safe to repeat the command`,
+        `not finished after ${formatDuration(timeoutMs)}: ${reason || "the members do not answer"}; ${advice}`,
       );
     } finally {
       const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
