@@ -58,9 +58,13 @@ export function readNode(given: Launch): InspectedSettings {
       return { launch, config: undefined, findings };
     }
     const wrapper = readWrapper(launch);
+    const variables = wrapper?.discovery ? withDiscovery(launch, wrapper.discovery) : environment;
+    // The wrapper has read its own variables, so the member does not ignore them.
+    const isUnread = ([name]: [string, unknown]): boolean =>
+      wrapper === undefined || !name.startsWith("QUORATE_");
     const read = readNodeConfig(
       launch.argv,
-      wrapper?.discovery ? withDiscovery(launch, wrapper.discovery) : environment,
+      Object.fromEntries(Object.entries(variables).filter(isUnread)),
       logger,
       defaultHost,
       readFile,
