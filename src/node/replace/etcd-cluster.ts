@@ -12,10 +12,12 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { alarmAdvice } from "./alarm-advice.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
+import { votersOf } from "./decide-join.ts";
 import { explainFailure } from "./health/explain-failure.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord } from "./join-record.ts";
 import type { PeerProbe } from "./peer-probe.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
+import { StuckLeader } from "./stuck-leader.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "./survey.ts";
 import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
 
@@ -61,6 +63,18 @@ export class Link {
 
   readonly keys = new EtcdKeyspace({ call: this.call, stream: noWatch, close: () => this.close() });
 
+  /** Returns the second argument of `StuckLeader.watch`. @param leavingId A member that must not become the leader. */
+  handover(
+    members: readonly Member[],
+    answering: ReadonlySet<bigint>,
+    leavingId?: bigint,
+  ): (() => Promise<unknown>) | undefined {
+    const voters = votersOf({ members }).map(({ id }) => id);
+    const targetId = voters.find((id) => id !== this.connection.identity?.memberId && id !== leavingId);
+    if (targetId === undefined || !voters.every((id) => answering.has(id))) return undefined;
+    return () => this.call(Maintenance.MoveLeader, { targetId }, CALL);
+  }
+
   close(): void {
     this.connection.close();
   }
@@ -79,6 +93,8 @@ export class EtcdCluster implements RunningCluster {
   /** The attempts to connect since the last survey. */
   #attempts = 0;
   #members: readonly Member[] = [];
+  #answering: ReadonlySet<bigint> = new Set();
+  readonly #stuck = new StuckLeader(() => performance.now());
   #leaderId: bigint | undefined;
   #isClosed = false;
 
@@ -93,6 +109,7 @@ export class EtcdCluster implements RunningCluster {
     const probe = this.#probe;
     const reach = await Promise.all(members.map((member) => probe.reach(member, this.#location.id)));
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
+    this.#answering = idsOf(answering);
     const agreeing = members.filter((_, at) =>
       reach[at]?.views.some((view) => isSame(view.members, members)),
     );
@@ -106,7 +123,7 @@ export class EtcdCluster implements RunningCluster {
       members,
       record,
       alarm,
-      answering: idsOf(answering),
+      answering: this.#answering,
       listening: idsOf(members.filter((_, at) => reach[at]?.state === "listening")),
       traffic: new Map(traffic),
       hasLearners: !areOld.includes(true),
@@ -143,7 +160,10 @@ export class EtcdCluster implements RunningCluster {
 
   async add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission> {
     const call = this.#surveyed.call(Cluster.MemberAdd, { peerUrls, isLearner }, { timeoutMs });
-    const { member, members } = await explained("cannot add this machine", call);
+    const { member, members } = await this.#stuck.watch(
+      explained("cannot add this machine", call),
+      this.#surveyed.handover(this.#members, this.#answering),
+    );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");
     return { memberId: member.id, members };

@@ -7,6 +7,7 @@ import type { OperatorAccess } from "#node/replace/cluster-access.ts";
 import { votersOf } from "#node/replace/decide-join.ts";
 import { EtcdCluster, explained, Link } from "#node/replace/etcd-cluster.ts";
 import { JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord, withLeft } from "#node/replace/join-record.ts";
+import { StuckLeader } from "#node/replace/stuck-leader.ts";
 import type { JoinLock } from "#node/replace/survey.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -25,6 +26,8 @@ export class LeaderCluster implements ShrinkingCluster {
   #members: readonly Member[];
   #link: Link | undefined;
   #leaderId: bigint | undefined;
+  #answering: ReadonlySet<bigint> = new Set();
+  readonly #stuck = new StuckLeader(() => performance.now());
   #isClosed = false;
 
   constructor({ clusterId, members }: Report, access: OperatorAccess) {
@@ -65,7 +68,8 @@ export class LeaderCluster implements ShrinkingCluster {
   }
 
   async remove(id: bigint, timeoutMs: number): Promise<void> {
-    await this.#call(`remove member ${formatId(id)}`, Cluster.MemberRemove, { id }, timeoutMs);
+    const call = this.#call(`remove member ${formatId(id)}`, Cluster.MemberRemove, { id }, timeoutMs);
+    await this.#stuck.watch(call, this.link.handover(this.#members, this.#answering, id));
   }
 
   async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
@@ -121,6 +125,7 @@ export class LeaderCluster implements ShrinkingCluster {
       healthy.add(member.id);
     };
     await Promise.allSettled(votersOf({ members: this.#members }).map(check));
+    this.#answering = healthy;
     return healthy;
   }
 
