@@ -47,6 +47,11 @@ export class Program {
     });
   }
 
+  /** Calls back when the process has ended, even if another one still holds its output open. */
+  onExit(listener: () => void): void {
+    this.#child.on("exit", listener);
+  }
+
   get pid(): number | undefined {
     return this.#child.pid;
   }

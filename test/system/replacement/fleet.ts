@@ -20,8 +20,6 @@ type Tls = Certificate & { readonly ca: string };
 export interface FleetOptions {
   readonly etcdctl: string;
   readonly hasTls: boolean;
-  /** Further flags of `quorate join` and `quorate node`. */
-  readonly flags?: readonly string[];
 }
 
 export interface ListedMember {
@@ -40,6 +38,8 @@ export class Fleet {
   readonly credentials: Variables;
   /** The commands of `type`, without the secret. */
   readonly typed: string[] = ["quorate new --signed"];
+  /** Further flags of `quorate join` and `quorate node`, and further variables, for the machines that boot from now on. */
+  image: { readonly flags: readonly string[]; readonly env: Variables } = { flags: [], env: {} };
   readonly #lab: Lab;
   readonly #service: Quorate;
   readonly #options: FleetOptions;
@@ -85,14 +85,13 @@ export class Fleet {
 
   /** Creates a machine with a new name, a new address and an empty disk. */
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
-    const joining = [
-      `--discovery=${this.url}`,
-      `--replace-after=${replaceAfter}`,
-      ...(this.#options.flags ?? []),
-    ];
+    const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
     const command = kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
-    const host = new Host(this.#lab, this.hub, ++this.#hosts, { args, env: this.credentials });
+    const host = new Host(this.#lab, this.hub, ++this.#hosts, {
+      args,
+      env: { ...this.credentials, ...this.image.env },
+    });
     await host.plugIn();
     return host;
   }
@@ -101,6 +100,10 @@ export class Fleet {
     const host = await this.provision(kind, replaceAfter);
     host.start();
     return host;
+  }
+
+  move(host: Host): Promise<Host> {
+    return host.moveTo(++this.#hosts);
   }
 
   urlOf({ address }: Host, port = 2379): string {

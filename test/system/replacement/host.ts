@@ -15,17 +15,23 @@ export interface Image {
   readonly env: Variables;
 }
 
+/** A member that keeps failing ends its test. */
+const RESTARTS_MAX = 5;
+
 export class Host extends Machine {
   readonly dataDir: string;
   readonly args: readonly string[];
   readonly #lab: Lab;
-  readonly #env: Variables;
+  readonly #hub: Place;
+  readonly #image: Image;
+  #restarts = 0;
   #program: Program | undefined;
 
-  constructor(lab: Lab, hub: Place, number: number, image: Image) {
-    super(lab, `infra${number}`, `10.0.1.${number}`, hub);
+  constructor(lab: Lab, hub: Place, number: number, image: Image, name = `infra${number}`) {
+    super(lab, name, `10.0.1.${number}`, hub);
     this.#lab = lab;
-    this.#env = image.env;
+    this.#hub = hub;
+    this.#image = image;
     this.dataDir = join(lab.dir, this.name);
     this.args = image.args(this);
   }
@@ -39,13 +45,30 @@ export class Host extends Machine {
   start(env: Variables = {}): Program {
     this.#program = this.#lab.start(this.name, QUORATE, this.args, {
       place: this,
-      env: { ...this.#env, ...env },
+      env: { ...this.#image.env, ...env },
     });
+    this.#program.onExit(() => this.#restarts-- > 0 && this.start(env));
     return this.#program;
+  }
+
+  /** Starts the command again whenever it ends, as a service manager does, until the next `crash`. */
+  supervise(): void {
+    this.#restarts = RESTARTS_MAX;
+  }
+
+  /** Stops the machine, and boots its disk at another address. */
+  async moveTo(number: number): Promise<Host> {
+    await this.crash();
+    await this.unplug();
+    const moved = new Host(this.#lab, this.#hub, number, this.#image, this.name);
+    await moved.plugIn();
+    moved.start();
+    return moved;
   }
 
   /** Kills every process, and keeps the disk. */
   async crash(): Promise<void> {
+    this.#restarts = 0;
     await eventually(`${this.name} has no processes`, () => {
       const pids = this.processes();
       for (const pid of pids) process.kill(pid, "SIGKILL");

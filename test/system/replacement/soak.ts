@@ -11,6 +11,7 @@ import {
   quorateNode,
 } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { describeLife, liveWholeLife } from "./whole-life.ts";
 
@@ -37,7 +38,7 @@ export async function soakReplacement(
 ): Promise<number> {
   const passed: boolean[] = [];
   for (const [name, needs, isSecure = false] of MATRIX.filter(([each]) => only === "" || each === only)) {
-    const missing = [fleetsNeed, ...needs].find((need) => need.type === "missing");
+    const missing = [fleetsNeed, seaweedfs, ...needs].find((need) => need.type === "missing");
     if (missing !== undefined) {
       print(`${name}: skipped, because ${missing.reason}`);
       continue;
@@ -51,6 +52,7 @@ export async function soakReplacement(
         isSecure,
         needsSnapshots: true,
         writePauseMs: WRITE_PAUSE_MS,
+        weed: seaweedfs.type === "found" ? seaweedfs.value : "",
         print,
       });
       print(`${name}: ${describeLife(life)}`);

@@ -1,13 +1,16 @@
 import { expect, test } from "vitest";
 import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { describeLife, liveWholeLife } from "./whole-life.ts";
 
-test("a mixed cluster outlives its founders, grows and shrinks, with its URL, its DNS name and every write", async (context) => {
-  const [lab, [[old, etcd], [node]]] = openLab(
+test("a mixed cluster outlives its founders, grows, shrinks and is recovered twice, with its URL, its DNS name and every write that no recovery gave up", {
+  timeout: 900_000,
+}, async (context) => {
+  const [lab, [[old, etcd], [[node, weed]]]] = openLab(
     context,
-    both(both(etcd34, etcd35), both(quorateNode, fleetsNeed)),
+    both(both(etcd34, etcd35), both(both(quorateNode, seaweedfs), fleetsNeed)),
   );
   const lines: string[] = [];
   context.onTestFailed(() => console.error(lines.join("\n")));
@@ -16,6 +19,8 @@ test("a mixed cluster outlives its founders, grows and shrinks, with its URL, it
     isSecure: false,
     needsSnapshots: false,
     writePauseMs: 500,
+    weed,
+    recoverWait: "4s",
     print: (line) => lines.push(line),
   });
   await context.annotate([...lines, describeLife(life)].join("\n"));

@@ -2,7 +2,10 @@
 import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { must } from "#lib/assert.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
+import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
+import { startS3 } from "#test/support/lab/s3.ts";
 import { Diary } from "./diary.ts";
 import { Fleet } from "./fleet.ts";
 import type { Host } from "./host.ts";
@@ -15,13 +18,19 @@ export interface LifeOptions {
   /** Whether new members must catch up from a snapshot. */
   readonly needsSnapshots: boolean;
   readonly writePauseMs: number;
+  /** The path of SeaweedFS. */
+  readonly weed: string;
+  /** Shortens the roll call of `quorate recover`. */
+  readonly recoverWait?: string;
   /** Gets a line for each event. */
   readonly print: (line: string) => void;
 }
 
 export interface Life {
   readonly acknowledged: number;
-  /** The keys of the acknowledged writes that a member lacks. */
+  /** The acknowledged writes that `quorate recover` gave up, and said so. */
+  readonly announced: number;
+  /** The keys of any other acknowledged writes that a member lacks. */
   readonly lost: readonly string[];
 }
 
@@ -33,11 +42,10 @@ const WAITS = /waiting to join.*the cluster is full/;
 export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Life> {
   const last = must(options.kinds.at(-1), () => "a cluster needs a kind");
   const kinds = [...options.kinds];
-  const fleet = await Fleet.open(lab, {
-    etcdctl: last.etcdctl,
-    hasTls: options.isSecure,
-    flags: ["--discovery-fallback=wait"],
-  });
+  const fleet = await Fleet.open(lab, { etcdctl: last.etcdctl, hasTls: options.isSecure });
+  const s3 = await startS3(lab, options.weed, { host: CLIENT_ADDRESS, place: fleet.hub });
+  const backups = [`--backup-to=${s3.bucket}/etcd`, "--backup-interval=15s"];
+  fleet.image = { flags: ["--discovery-fallback=wait", ...backups], env: s3.env };
   const diary = new Diary(lab, fleet, options.print);
   const boot = (after = REPLACE_LATE): Promise<Host> => fleet.boot(kinds.shift() ?? last, after);
   const without = (...gone: readonly Host[]): Host[] => hosts.filter((host) => !gone.includes(host));
@@ -61,12 +69,16 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
     });
   }
 
+  const mover = must(without(await fleet.leaderAmong(hosts))[0], () => "there is no follower");
+  hosts = await diary.record("move a follower", async () => [...without(mover), await fleet.move(mover)]);
+
   hosts = await diary.record("grow to 5", async () => {
     await fleet.type(["token", "resize", fleet.url, "5"]);
     return [...hosts, await boot(), await boot()];
   });
   if (options.needsSnapshots)
-    for (const { program } of hosts) await program.says(/appl(?:ying|ied) snapshot/);
+    for (const { program } of [mover, ...hosts.filter(({ name }) => name !== mover.name)])
+      await program.says(/appl(?:ying|ied) snapshot/);
 
   const successor = await boot();
   await successor.program.says(WAITS);
@@ -76,27 +88,77 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
     doesNotMatch(await fleet.type(leave), /answers as/);
     return [...without(retired), successor];
   });
-  // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
-  await retired.crash();
-  const repeated = await fleet.run(...leave);
+  const [repeated, spare] = await Promise.all([fleet.run(...leave), boot(), staysAway(retired)]);
   match(`${repeated.code} ${repeated.output}`, /^0 .*is not a member/s);
 
   // This machine believes in the former size when the vacancies appear.
-  const spare = await boot();
   await spare.program.says(WAITS);
-  const surplus = hosts.slice(-2);
+  const five = hosts;
   hosts = await diary.record("shrink to 3", async () => {
     await fleet.type(["token", "resize", fleet.url, "3"]);
-    return without(...surplus);
+    const lists = five.map((host) =>
+      eventually("three are left", async () => isThree(await fleet.members(host))),
+    );
+    const names = (await Promise.any(lists)).map(({ name }) => name);
+    return five.filter(({ name }) => names.includes(name));
   });
-  await Promise.all(surplus.map((host) => host.destroy()));
+  for (const host of five) if (!hosts.includes(host)) await host.destroy();
   deepStrictEqual(await diary.missingFrom(hosts), []);
 
+  const announced = new Set<string>();
+  const recover = async (name: string, lose: () => Promise<readonly Host[]>): Promise<void> => {
+    let [kept, before] = [0, diary.writes];
+    hosts = await diary.record(name, async () => {
+      const machines = await lose();
+      for (const host of machines) host.supervise();
+      const wait = options.recoverWait === undefined ? [] : [`--wait=${options.recoverWait}`];
+      // A machine that starts slowly can miss a short roll call, and then the operator repeats the command.
+      const plan = await eventually("the recovery succeeds", () => {
+        before = diary.writes;
+        return fleet.type(["recover", "--discovery", fleet.url, "--yes", ...wait]);
+      });
+      kept = Number(must(/^Lost: .*after revision (\d+)/m.exec(plan) ?? undefined, () => plan)[1]);
+      return machines;
+    });
+    for (const { key, revision } of before) if (revision > kept) announced.add(key);
+    const newest = Math.max(...before.map(({ revision }) => revision));
+    const repeating = diary.writes.slice(before.length).filter(({ revision }) => revision <= newest);
+    deepStrictEqual(repeating, []);
+  };
+  await recover("lose the quorum", async () => {
+    const leader = await fleet.leaderAmong(hosts);
+    const victims = [leader, ...without(leader).slice(1)];
+    await Promise.all(victims.map((host) => host.destroy()));
+    return [...without(...victims), spare, await boot()];
+  });
+  await eventually(
+    "the second generation has a backup",
+    async () => /Z-g2-r/.exec(await s3.send("GET", "/backups")) ?? undefined,
+  );
+  await recover("lose everything", async () => {
+    await Promise.all(hosts.map((host) => host.destroy()));
+    return [await boot(), await boot(), await boot()];
+  });
+
   await fleet.etcdctl([], "put", "found", "in DNS");
-  const lost = (await diary.missingFrom(hosts)).map(({ key }) => key);
-  return { acknowledged: diary.writes.length, lost };
+  const missing = (await diary.missingFrom(hosts)).map(({ key }) => key);
+  for (const host of hosts) await host.crash();
+  const lost = missing.filter((key) => !announced.has(key));
+  return { acknowledged: diary.writes.length, announced: missing.length - lost.length, lost };
 }
 
-export function describeLife({ acknowledged, lost }: Life): string {
-  return `${acknowledged} acknowledged writes, ${lost.length} lost`;
+/** Restarts a machine that has left, as a service manager does, and with the setting that lets a replaced one join again. */
+async function staysAway(host: Host): Promise<void> {
+  await eventually(`${host.name} knows that it has left`, async () => {
+    // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
+    await host.crash();
+    await host.start({ ETCD_REJOIN: "true" }).ends();
+    return /has left the cluster on purpose/.exec(host.program.output) ?? undefined;
+  });
+}
+
+const isThree = <T>(list: readonly T[]): readonly T[] | undefined => (list.length === 3 ? list : undefined);
+
+export function describeLife({ acknowledged, announced, lost }: Life): string {
+  return `${acknowledged} acknowledged writes, ${announced} given up by a recovery as announced, ${lost.length} lost`;
 }

@@ -45,7 +45,7 @@ async function writeThrough(url: string): Promise<void> {
       const response = await post(`${url}/v3/kv/put`, { key: btoa(key) }, token, WRITE_TIMEOUT_MS);
       const { header } = (await response.json()) as { header?: { revision: string } };
       if (response.ok) process.stdout.write(`${key} ${Date.now()} ${header?.revision}\n`);
-      if (response.status === 401) token = "";
+      else token = "";
     } catch {
       // A write without an acknowledgement may be lost.
     }
@@ -54,6 +54,7 @@ async function writeThrough(url: string): Promise<void> {
 }
 
 for (; ; await pause(LOOKUP_MS)) {
-  listed = (await resolveSrv(records)).map(({ name, port }) => `${scheme}://${name}:${port}`);
+  const found = await resolveSrv(records).catch(() => undefined);
+  listed = found?.map(({ name, port }) => `${scheme}://${name}:${port}`) ?? listed;
   for (const url of listed) if (!writing.has(url)) void writeThrough(url);
 }
