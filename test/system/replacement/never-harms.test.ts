@@ -20,7 +20,7 @@ const CAREFUL = "10s";
 const FULL = { code: 3, signal: null };
 const COUNTING_DOWN = /no member hears from it; it is replaced after/;
 /** An election or a slow leader leaves doctor without proof that a member is silent. */
-const UNPROVEN = /the observation has just begun|metrics are unavailable|no quorum/;
+const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader/;
 
 const cluster = shared(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
@@ -108,7 +108,7 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
   const newcomer = await fleet.boot(etcd, HASTY);
   const [left] = await Promise.all([
     fleet.run("leave", "--discovery", fleet.url, "--name", victim.name, "--timeout=1s"),
-    newcomer.program.says(/waiting to join.*no quorum/),
+    newcomer.program.says(/waiting to join.*has no leader/),
   ]);
   expect(left).toMatchObject({ code: 1, output: containing("1s") });
   expect(await fleet.members(leader)).toEqual(before);
