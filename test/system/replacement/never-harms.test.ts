@@ -20,7 +20,7 @@ const CAREFUL = "10s";
 const FULL = { code: 3, signal: null };
 const COUNTING_DOWN = /no member hears from it; it is replaced after/;
 /** An election or a slow leader leaves doctor without proof that a member is silent. */
-const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader/;
+const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader|cannot reach the cluster/;
 
 const cluster = shared(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
