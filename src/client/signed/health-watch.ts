@@ -18,8 +18,11 @@ import { type ClusterView, type ReportContent, votersIn } from "./next-report.ts
 const CHECK_MS = 6000;
 /** A member without a quorum waits this long, so that an election ends, or a majority elsewhere reports first. */
 const OUTAGE_MS = 14_000;
-/** A member may report this many changes of health at once, and regains one every REFILL_MS. The last four are for bad news. */
-const BURST = { bad: 12, other: 8 };
+/**
+ * A member may report this many changes of health at once, which covers two rolling restarts of seven members. It regains
+ * one every REFILL_MS. The last four are for bad news.
+ */
+const BURST = { bad: 44, other: 40 };
 const REFILL_MS = REPORT_INTERVAL_MS / 2;
 
 export interface Sighting extends Omit<MemberHealth, "state"> {

@@ -52,8 +52,7 @@ export class Diary {
   async record(name: string, act: () => Promise<readonly Host[]>): Promise<readonly Host[]> {
     const [startMs, written] = [Date.now(), this.writes.length];
     const hosts = await act();
-    // After many changes of health, a leader reports only every 150 seconds, which is longer than one wait.
-    await this.#fleet.settle(hosts).catch(() => this.#fleet.settle(hosts));
+    await this.#fleet.settle(hosts);
     const healthyMs = Date.now() - startMs;
     await this.#writer?.says(/written.*\n/, this.#writer.mark());
     const times = this.writes.slice(Math.max(0, written - 1)).map(({ atMs }) => atMs);
