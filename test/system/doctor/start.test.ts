@@ -129,7 +129,7 @@ test("doctor's advice needs no quorum after `member add` has cost the quorum", a
   };
   await etcdctl(lab, etcd, [first.clientUrl], "3", "member", "add", "b", `--peer-urls=${second.peerUrl}`);
   const findings = await examine([first.clientUrl]);
-  expect(findings[0]).toMatchObject({ code: "member_unstarted", fix: containing("--force-new-cluster") });
+  expect(findings[0]).toMatchObject({ code: "member_unstarted", fix: containing("cluster/lost-quorum") });
   expect(JSON.stringify(findings)).not.toContain("member remove");
 
   const list = `--initial-cluster=a=${first.peerUrl},b=${second.peerUrl}`;

@@ -42,5 +42,6 @@ export async function launchRegistryFaults(
     NO_PROXY: "*",
     no_proxy: "*",
   };
-  return lab.start("registry faults", "unshare", [...ISOLATE, ...main], { env });
+  // The members' timeouts are real, so other tests must not starve the site. Without root, nice only prints a warning.
+  return lab.start("registry faults", "nice", ["-n", "-10", "unshare", ...ISOLATE, ...main], { env });
 }
