@@ -42,7 +42,7 @@ function project(name: string, include: string[], options: Options = {}): TestPr
       // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
       env: { GOGC: "400", GOMAXPROCS: "1" },
       // Many tests wait for timers or other programs, so more files run at once than there are cores.
-      maxWorkers: availableParallelism() + (isSlow ? 3 : 2),
+      maxWorkers: availableParallelism() + 2,
       sequence: { groupOrder: isSlow ? 1 : 0 },
       // The timeouts are generous because the machine may be busy. A passing test never waits for them.
       testTimeout: isSlow ? 400_000 : 180_000,

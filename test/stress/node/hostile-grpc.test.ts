@@ -428,6 +428,8 @@ test("HTTP requests that are reset at once are never started", async () => {
 const WAITS = Buffer.concat(Array.from({ length: 1000 }, (_, at) => get(odd(at), "/wait")));
 
 test("connections full of waiting HTTP requests do not lock out another connection", async () => {
+  // On a slow machine, the backlog would otherwise last long enough for some requests to get 429.
+  stopClock();
   let waiting = 0;
   const { port } = await serve({
     fallback({ url }, outgoing) {
@@ -435,8 +437,10 @@ test("connections full of waiting HTTP requests do not lock out another connecti
       else outgoing.end();
     },
   });
-  for (const greedy of [await RawClient.connect(port), await RawClient.connect(port)]) greedy.send(WAITS);
-  await expect.poll(() => waiting).toBe(2000);
+  for (const full of [1000, 2000]) {
+    (await RawClient.connect(port)).send(WAITS);
+    await expect.poll(() => waiting).toBe(full);
+  }
   const client = await RawClient.connect(port);
   client.send(get(1, "/health"));
   const response = await client.until(({ type }) => type === "headers");
