@@ -23,7 +23,7 @@ const POLL_MS = 1000;
 export const ANSWER_MS = QUIET_READ_MS + 10_000;
 /** The command ends if the machines make no progress for this long. They continue without it. */
 const STALL_MS = 180_000;
-/** A destination can hang for ever. After this long, the plan uses the data that has been offered. */
+/** A destination may never answer. After this long, the plan uses the data that has been offered. */
 const SEARCH_MS = 600_000;
 
 interface TokenState {
