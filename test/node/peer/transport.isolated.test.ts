@@ -210,6 +210,28 @@ test("the transport reconnects to a peer that moves to another address", async (
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
+test("a peer stays active when a request to its former address fails after its streams have opened", async () => {
+  const [one, two] = [await openWire(1n), await openWire(2n)];
+  const held: ServerResponse[] = [];
+  const former = await listen(
+    createServer((request, response) => {
+      if (request.method === "POST") held.push(response);
+      else response.writeHead(404).end();
+    }),
+  );
+  one.transport.addPeer(2n, [`http://127.0.0.1:${former}`]);
+  one.transport.send([heartbeat(one, two)]);
+  await expect.poll(() => held.length).toBe(1);
+  one.transport.updatePeer(2n, [two.url]);
+  two.transport.addPeer(1n, [one.url]);
+  await connected(one, two);
+  await connected(two, one);
+  held[0]?.writeHead(500).end();
+  await one.sink.until("the failure", () => one.sink.unreachable.length > 0);
+  await connected(two, one);
+  expect(one.transport.activeSince(2n)).toBeDefined();
+});
+
 test("the transport finds the working URL among a peer's several URLs", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);

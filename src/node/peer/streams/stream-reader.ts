@@ -139,6 +139,8 @@ export class StreamReader {
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
         counters.receivedBytes += chunk.length;
+        // Unlike in etcd, one failed request cannot leave a connected peer inactive, which would block member changes.
+        this.#status.activate();
         decoder.push(plainBytes(chunk));
         try {
           for (let m = decoder.next(); m !== undefined; m = decoder.next()) this.#deliver(m);
