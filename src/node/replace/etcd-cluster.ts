@@ -17,7 +17,7 @@ import { explainFailure } from "./health/explain-failure.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord } from "./join-record.ts";
 import type { PeerProbe } from "./peer-probe.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
-import { StuckLeader } from "./stuck-leader.ts";
+import { type Leadership, StuckLeader } from "./stuck-leader.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "./survey.ts";
 import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
 
@@ -63,16 +63,15 @@ export class Link {
 
   readonly keys = new EtcdKeyspace({ call: this.call, stream: noWatch, close: () => this.close() });
 
-  /** Returns the second argument of `StuckLeader.watch`. @param leavingId A member that must not become the leader. */
-  handover(
-    members: readonly Member[],
-    answering: ReadonlySet<bigint>,
-    leavingId?: bigint,
-  ): (() => Promise<unknown>) | undefined {
-    const voters = votersOf({ members }).map(({ id }) => id);
-    const targetId = voters.find((id) => id !== this.connection.identity?.memberId && id !== leavingId);
-    if (targetId === undefined || !voters.every((id) => answering.has(id))) return undefined;
-    return () => this.call(Maintenance.MoveLeader, { targetId }, CALL);
+  /** Describes the cluster for `StuckLeader`. */
+  leadership(members: readonly Member[], answering: ReadonlySet<bigint>, leavingId?: bigint): Leadership {
+    return {
+      leaderId: this.connection.identity?.memberId,
+      voters: votersOf({ members }).map(({ id }) => id),
+      answering,
+      leavingId,
+      moveTo: (targetId) => this.call(Maintenance.MoveLeader, { targetId }, CALL),
+    };
   }
 
   close(): void {
@@ -162,7 +161,7 @@ export class EtcdCluster implements RunningCluster {
     const call = this.#surveyed.call(Cluster.MemberAdd, { peerUrls, isLearner }, { timeoutMs });
     const { member, members } = await this.#stuck.watch(
       explained("cannot add this machine", call),
-      this.#surveyed.handover(this.#members, this.#answering),
+      this.#surveyed.leadership(this.#members, this.#answering),
     );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");

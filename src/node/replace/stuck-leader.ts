@@ -7,28 +7,45 @@ import { hasCode } from "#lib/errors.ts";
 
 /** etcd rejects changes for 5 seconds after a peer has connected. */
 const PATIENCE_MS = 8000;
-/** If the next leaders reject the change as well, the cause is another one, such as a partition. */
-const MOVES_MAX = 2;
+
+/** The cluster at the time of a change. */
+export interface Leadership {
+  /** The member that gets the change. */
+  readonly leaderId: bigint | undefined;
+  readonly voters: readonly bigint[];
+  readonly answering: ReadonlySet<bigint>;
+  /** A voter that must not become the leader. */
+  readonly leavingId: bigint | undefined;
+  /** Its failure is ignored, and the next rejection repeats the move. */
+  moveTo(id: bigint): Promise<unknown>;
+}
 
 export class StuckLeader {
   readonly #now: () => number;
-  #sinceMs: number | undefined;
-  #moves = 0;
+  /** The leaders that have kept rejecting. Once it holds all voters, the cause is another one, such as a partition. */
+  readonly #stuck = new Set<bigint | undefined>();
+  /** The first of the current rejections. Another leader or a new voter starts the wait again. */
+  #rejected: { readonly situation: string; readonly sinceMs: number } | undefined;
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
-  /** @param moveLeader Undefined unless every voter has answered. Its failure is ignored. @returns or throws as `change`. */
-  async watch<T>(change: Promise<T>, moveLeader: (() => Promise<unknown>) | undefined): Promise<T> {
-    const sinceMs = this.#sinceMs ?? this.#now();
-    this.#sinceMs = undefined;
+  /** @returns or throws as `change`. */
+  async watch<T>(change: Promise<T>, leadership: Leadership): Promise<T> {
+    const { leaderId, voters, answering, leavingId } = leadership;
+    const situation = `${leaderId} ${voters.map(String).toSorted().join()}`;
+    const sinceMs = this.#rejected?.situation === situation ? this.#rejected.sinceMs : this.#now();
+    this.#rejected = undefined;
     try {
       return await change;
     } catch (error) {
-      if (!hasCode(error, "unhealthy") || moveLeader === undefined) throw error;
-      if (this.#now() - sinceMs < PATIENCE_MS) this.#sinceMs = sinceMs;
-      else if (this.#moves++ < MOVES_MAX) await moveLeader().catch(() => undefined);
+      if (!hasCode(error, "unhealthy") || !voters.every((id) => answering.has(id))) throw error;
+      this.#rejected = { situation, sinceMs };
+      if (this.#now() - sinceMs < PATIENCE_MS) throw error;
+      this.#stuck.add(leaderId);
+      const successor = voters.find((id) => !this.#stuck.has(id) && id !== leavingId);
+      if (successor !== undefined) await leadership.moveTo(successor).catch(() => undefined);
       throw error;
     }
   }

@@ -69,7 +69,7 @@ export class LeaderCluster implements ShrinkingCluster {
 
   async remove(id: bigint, timeoutMs: number): Promise<void> {
     const call = this.#call(`remove member ${formatId(id)}`, Cluster.MemberRemove, { id }, timeoutMs);
-    await this.#stuck.watch(call, this.link.handover(this.#members, this.#answering, id));
+    await this.#stuck.watch(call, this.link.leadership(this.#members, this.#answering, id));
   }
 
   async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {

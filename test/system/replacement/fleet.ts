@@ -14,6 +14,7 @@ export const fleetsNeed: Found<unknown> = both(probeMachines(UNSHARE), findProgr
 export const PASSWORD = "correct-horse";
 /** The certificate covers this many machines. */
 const SECURE_HOSTS_MAX = 20;
+const STEPS_SHOWN = 4;
 
 type Tls = Certificate & { readonly ca: string };
 
@@ -191,7 +192,11 @@ export class Fleet {
       await this.etcdctl(hosts, "endpoint", "health");
       return true;
     };
-    await eventually(`the cluster consists of ${names.join(", ")}`, check, SLOW_POLL_MS);
+    await eventually(`the cluster consists of ${names.join(", ")}`, check, SLOW_POLL_MS).catch(
+      (cause: unknown) => {
+        throw new Error(`the cluster did not settle\n${hosts.flatMap(lastSteps).join("\n")}`, { cause });
+      },
+    );
   }
 
   async #addresses(records: string): Promise<readonly string[]> {
@@ -240,6 +245,12 @@ async function issue(lab: Lab, domain: string): Promise<Tls> {
       ...addresses,
     ])),
   };
+}
+
+/** quorate's own last lines on a machine, which etcd's log would otherwise bury. */
+function lastSteps({ name, program }: Host): readonly string[] {
+  const steps = program.output.split("\n").filter((line) => /"node\/replace"|^quorate: /.test(line));
+  return steps.slice(-STEPS_SHOWN).map((line) => `${name}: ${line}`);
 }
 
 function expectSame(what: string, found: readonly string[], expected: readonly string[]): void {
