@@ -62,3 +62,13 @@ export function codeOf(error: unknown): string {
 export function toError(error: unknown): Error {
   return error instanceof Error ? error : new Error(String(error));
 }
+
+/** Returns the result of `work`, or the RefusedError that it throws. Any other error is a bug and passes through. */
+export function orRefusal<T>(work: () => T): T | RefusedError {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof RefusedError) return error;
+    throw error;
+  }
+}

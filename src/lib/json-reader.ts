@@ -21,13 +21,8 @@ const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
 const BACKSLASH = 0x5c;
-
-/** Strings up to this length are cached, because most are keys that repeat in every object. */
-const CACHED_BYTES_MAX = 24;
-const CACHE_SLOTS = 256;
-
-/** Every integer with at most this many digits is a safe integer. */
-const SAFE_DIGITS = 15;
+/** The change of depth at each bracket. */
+const NESTING = new Map(Array.from("{[]}", (bracket, at) => [bracket.charCodeAt(0), at < 2 ? 1 : -1]));
 
 export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "null";
 
@@ -35,8 +30,6 @@ export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "n
 export class JsonReader {
   readonly #bytes: Uint8Array;
   #at = 0;
-  /** Recent short strings. The slot is a hash of the length and the first and last bytes. */
-  readonly #cache: string[] = [];
   /** True at the start of an object or array, where no comma is expected. */
   #isFirst = false;
 
@@ -63,6 +56,12 @@ export class JsonReader {
     }
   }
 
+  /** Enters an object and yields its keys. The caller reads or skips each value. */
+  *keys(): Generator<string, void, void> {
+    this.enterObject();
+    for (let key = this.key(); key !== undefined; key = this.key()) yield key;
+  }
+
   /** Enters an object. Call `key` to iterate over it. */
   enterObject(): void {
     this.#expect(0x7b, "an object");
@@ -77,15 +76,13 @@ export class JsonReader {
     return key;
   }
 
-  /** Enters an array. Call `element` to iterate over it. */
-  enterArray(): void {
+  /** Reads an array. @param read Reads one element. */
+  list<T>(read: () => T): T[] {
     this.#expect(0x5b, "an array");
     this.#isFirst = true;
-  }
-
-  /** Returns true if another element follows. */
-  element(): boolean {
-    return this.#next(0x5d);
+    const elements: T[] = [];
+    while (this.#next(0x5d)) elements.push(read());
+    return elements;
   }
 
   string(): string {
@@ -102,7 +99,7 @@ export class JsonReader {
         start = this.#at;
       }
     }
-    const rest = this.#text(start, this.#at);
+    const rest = utf8Decode(this.#bytes, start, this.#at);
     this.#at += 1;
     return text === "" ? rest : (text + rest).toWellFormed();
   }
@@ -116,24 +113,6 @@ export class JsonReader {
 
   /** Reads an integer whose magnitude is below 2^53. */
   safeInteger(): number {
-    this.#skipSpace();
-    let value = 0;
-    let at = this.#at;
-    for (let byte = this.#bytes[at]; byte !== undefined && isDigit(byte); byte = this.#bytes[at]) {
-      value = value * 10 + byte - 0x30;
-      at += 1;
-    }
-    const next = this.#bytes[at];
-    const digits = at - this.#at;
-    if (digits > 0 && digits <= SAFE_DIGITS && !(next !== undefined && isWordByte(next))) {
-      this.#at = at;
-      this.#isFirst = false;
-      return value;
-    }
-    return this.#bigSafeInteger();
-  }
-
-  #bigSafeInteger(): number {
     const value = Number(this.integer());
     if (!Number.isSafeInteger(value)) throw this.#unexpected("a number below 2^53");
     return value;
@@ -157,18 +136,10 @@ export class JsonReader {
     let depth = 0;
     do {
       const byte = this.#peek();
-      if (byte === 0x7b || byte === 0x5b) depth += 1;
-      else if (byte === 0x7d || byte === 0x5d) depth -= 1;
+      const nesting = NESTING.get(byte);
+      depth += nesting ?? 0;
       if (byte === QUOTE) this.#skipString();
-      else if (
-        byte === 0x7b ||
-        byte === 0x5b ||
-        byte === 0x7d ||
-        byte === 0x5d ||
-        byte === COMMA ||
-        byte === COLON
-      )
-        this.#at += 1;
+      else if (nesting !== undefined || byte === COMMA || byte === COLON) this.#at += 1;
       else this.#word();
     } while (depth > 0);
     this.#isFirst = false;
@@ -186,20 +157,6 @@ export class JsonReader {
       if (this.#at >= this.#bytes.length) throw this.#unexpected("the end of the string");
     }
     this.#at += 1;
-  }
-
-  /** Decodes a range of bytes, using the cache for short strings. */
-  #text(start: number, end: number): string {
-    const bytes = this.#bytes;
-    const length = end - start;
-    if (length === 0) return "";
-    if (length > CACHED_BYTES_MAX) return utf8Decode(bytes, start, end);
-    const slot = (length * 31 + (bytes[start] ?? 0) * 7 + (bytes[end - 1] ?? 0)) % CACHE_SLOTS;
-    const cached = this.#cache[slot];
-    if (cached !== undefined && cached.length === length && isAt(bytes, start, cached)) return cached;
-    const text = utf8Decode(bytes, start, end);
-    this.#cache[slot] = text;
-    return text;
   }
 
   #escape(): string {
@@ -270,17 +227,6 @@ export class JsonReader {
     );
   }
 }
-
-/** Checks that `text` is ASCII and matches the bytes at `start`. */
-function isAt(bytes: Uint8Array, start: number, text: string): boolean {
-  for (let at = 0; at < text.length; at += 1) {
-    const unit = text.charCodeAt(at);
-    if (unit !== bytes[start + at] || unit >= 0x80) return false;
-  }
-  return true;
-}
-
-const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
 
 /** Letters, digits, `+`, `-` and `.`. */
 function isWordByte(byte: number): boolean {

@@ -79,7 +79,7 @@ export async function servedAddresses(host: string): Promise<readonly string[]> 
   if (nameServers.length === 0 || isIP(host) !== 0 || host === "localhost") return [];
   const resolver = await openResolver();
   const answers = [resolver.resolve4(host), resolver.resolve6(host)].map((answer) =>
-    answer.catch((error: unknown) => (NOT_SERVED.has(codeOf(error) ?? "") ? [] : Promise.reject(error))),
+    answer.catch((error: unknown) => (NOT_SERVED.has(codeOf(error)) ? [] : Promise.reject(error))),
   );
   return (await Promise.all(answers)).flatMap((addresses) => sorted(addresses));
 }
@@ -128,7 +128,7 @@ export function nameServerAdvice(): string {
 
 /** Describes a failed lookup in Go's wording, which etcd's users know. */
 export function lookupFailure(host: string, error: unknown): string {
-  return `lookup ${host}: ${LOOKUP_FAILURES[codeOf(error) ?? ""] ?? messageOf(error)}`;
+  return `lookup ${host}: ${LOOKUP_FAILURES[codeOf(error)] ?? messageOf(error)}`;
 }
 
 const LOOKUP_FAILURES: Readonly<Record<string, string>> = {

@@ -12,16 +12,11 @@ function read(json: JsonReader): unknown {
   switch (json.kind) {
     case "object": {
       const entries: [string, unknown][] = [];
-      json.enterObject();
-      for (let key = json.key(); key !== undefined; key = json.key()) entries.push([key, read(json)]);
+      for (const key of json.keys()) entries.push([key, read(json)]);
       return Object.fromEntries(entries);
     }
-    case "array": {
-      const values: unknown[] = [];
-      json.enterArray();
-      while (json.element()) values.push(read(json));
-      return values;
-    }
+    case "array":
+      return json.list(() => read(json));
     case "string":
       return json.string();
     case "number":
@@ -54,17 +49,15 @@ test("the reader agrees with JSON.parse, with any whitespace", () => {
 test("any value can be skipped", () => {
   fc.assert(
     fc.property(value, value, (text, other) => {
-      const json = readerOf(`[${text},{"a":${text},"b":${other}}]`);
-      json.enterArray();
-      expect(json.element()).toBe(true);
-      json.skip();
-      expect(json.element()).toBe(true);
+      const json = readerOf(`{"list":[${text},${text}],"a":${text},"b":${other}}`);
       json.enterObject();
+      expect(json.key()).toBe("list");
+      expect(json.list(() => json.skip())).toHaveLength(2);
       expect(json.key()).toBe("a");
       json.skip();
       expect(json.key()).toBe("b");
       expect(read(json)).toEqual(JSON.parse(other));
-      expect([json.key(), json.element()]).toEqual([undefined, false]);
+      expect(json.key()).toBeUndefined();
       json.end();
     }),
   );

@@ -67,6 +67,7 @@ export type MergedGroups<G> = { [K in keyof G]: (table: G[K]) => void }[keyof G]
   ? All
   : never;
 
+/** Merges the groups into one table. */
 export function flagsOf<G extends FlagGroups>(groups: G): MergedGroups<G> {
   return Object.assign({}, ...Object.values(groups)) as MergedGroups<G>;
 }
@@ -89,6 +90,7 @@ export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_
 
 // ---- kinds of flags
 
+/** Sets `variablePrefix` for the flags that have none of their own. */
 export function withVariablePrefix(variablePrefix: string, flags: FlagTable): FlagTable {
   return Object.fromEntries(Object.entries(flags).map(([name, flag]) => [name, { variablePrefix, ...flag }]));
 }
@@ -185,14 +187,7 @@ export function duration(help: string, fallback: string, minMs: number, maxMs: n
     }
     return total;
   };
-  return {
-    type: "time.Duration",
-    help,
-    fallback: parse(fallback),
-    shown: fallback,
-    placeholder: "DURATION",
-    parse,
-  };
+  return { ...text(help, fallback, "DURATION"), type: "time.Duration", fallback: parse(fallback), parse };
 }
 
 /** Formats 5400000 as `1h30m`, without the zero units that `formatGoDuration` prints. */
@@ -209,22 +204,19 @@ export function formatDuration(ms: number): string {
   return out;
 }
 
-/** One of a few words. */
-export function choice<const T extends string>(help: string, options: readonly T[], fallback: T): Flag<T> {
+/** One of a few words. @param refusal Returns a text to put before the expected words in an error. */
+export function choice<const T extends string>(
+  help: string,
+  options: readonly T[],
+  fallback: T,
+  refusal: (given: string) => string = () => "",
+): Flag<T> {
   const parse = (given: string): T => {
     const found = options.find((option) => option === given);
-    if (found === undefined) throw new Error(`expected ${options.join(" or ")}`);
+    if (found === undefined) throw new Error(`${refusal(given)}expected ${options.join(" or ")}`);
     return found;
   };
-  return {
-    type: "string",
-    help,
-    fallback,
-    shown: fallback,
-    placeholder: options.join("|"),
-    choices: options,
-    parse,
-  };
+  return { ...text(help, fallback, options.join("|")), fallback, choices: options, parse };
 }
 
 // ---- help

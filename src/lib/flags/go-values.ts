@@ -69,12 +69,7 @@ export function goChoice<const T extends string>(
   fallback: T,
   refusal: (given: string) => string = () => "invalid value",
 ): Flag<T> {
-  const parse = (given: string): T => {
-    const found = options.find((option) => option === given);
-    if (found === undefined) throw new Error(`${refusal(given)}; expected ${options.join(" or ")}`);
-    return found;
-  };
-  return { ...choice(help, options, fallback), parse };
+  return choice(help, options, fallback, (given) => `${refusal(given)}; `);
 }
 
 /** A comma-separated list whose items are not trimmed. `unique` sorts them and removes duplicates. */

@@ -56,12 +56,9 @@ export function formatTimestamp(microseconds: number, offsetMinutes?: number): s
   const offset = offsetMinutes ?? -at.getTimezoneOffset();
   const local = new Date(at.getTime() + offset * 60_000).toISOString().slice(0, 19);
   const digits = String(microseconds % 1_000_000).padStart(6, "0");
-  const zone = `${offset < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(offset) / 60))}${twoDigits(Math.abs(offset) % 60)}`;
+  const hoursAndMinutes = Math.floor(Math.abs(offset) / 60) * 100 + (Math.abs(offset) % 60);
+  const zone = `${offset < 0 ? "-" : "+"}${String(hoursAndMinutes).padStart(4, "0")}`;
   return `${local}.${digits}${offset === 0 ? "Z" : zone}`;
-}
-
-function twoDigits(number: number): string {
-  return String(number).padStart(2, "0");
 }
 
 /** The text around the fraction in the last timestamp. Formatting a date costs more than the rest of a line. */

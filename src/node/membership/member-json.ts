@@ -4,7 +4,7 @@
  */
 
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { orRefusal, RefusedError } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { compareIds } from "#raft/conf.ts";
@@ -71,24 +71,12 @@ const renderStrings = (texts: readonly string[]): string => `[${texts.map(goStri
 
 /** Returns undefined for malformed input. */
 export function parseMembers(text: string): Member[] | undefined {
-  return unlessRefused(() => {
-    const json = new JsonReader(utf8Encode(text));
-    const members: Member[] = [];
-    json.enterArray();
-    while (json.element()) members.push(readContext(json).member);
-    json.end();
-    return members;
-  });
+  return parse(utf8Encode(text), (json) => json.list(() => readContext(json).member));
 }
 
 /** Returns undefined for malformed input. Such a change crashes every etcd member. */
 export function decodeContext(context: Uint8Array): ChangeContext | undefined {
-  return unlessRefused(() => {
-    const json = new JsonReader(context);
-    const read = readContext(json);
-    json.end();
-    return read;
-  });
+  return parse(context, readContext);
 }
 
 /** Returns undefined for malformed input. */
@@ -101,13 +89,14 @@ export function parseAttributes(text: string): Attributes | undefined {
   return decodeContext(utf8Encode(text))?.member;
 }
 
-function unlessRefused<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof RefusedError) return undefined;
-    throw error;
-  }
+function parse<T>(bytes: Uint8Array, read: (json: JsonReader) => T): T | undefined {
+  const json = new JsonReader(bytes);
+  const result = orRefusal(() => {
+    const value = read(json);
+    json.end();
+    return value;
+  });
+  return result instanceof RefusedError ? undefined : result;
 }
 
 /** Accepts fields in any order, skips unknown ones, and treats null as absent. */
@@ -118,14 +107,13 @@ function readContext(json: JsonReader): ChangeContext {
   let name = "";
   let clientUrls: string[] = [];
   let isPromote = false;
-  json.enterObject();
-  for (let key = json.key(); key !== undefined; key = json.key()) {
+  for (const key of json.keys()) {
     if (json.skipNull()) continue;
     if (key === "id") id = readId(json);
-    else if (key === "peerURLs") peerUrls = readStrings(json);
+    else if (key === "peerURLs") peerUrls = json.list(() => json.string());
     else if (key === "isLearner") isLearner = json.boolean();
     else if (key === "name") name = json.string();
-    else if (key === "clientURLs") clientUrls = readStrings(json);
+    else if (key === "clientURLs") clientUrls = json.list(() => json.string());
     else if (key === "isPromote") isPromote = json.boolean();
     else json.skip();
   }
@@ -137,11 +125,4 @@ function readId(json: JsonReader): bigint {
   if (id < 0n || id > ID_MAX)
     throw new RefusedError("json", `${id} is not a valid member ID: it must fit in 64 bits`);
   return id;
-}
-
-function readStrings(json: JsonReader): string[] {
-  const texts: string[] = [];
-  json.enterArray();
-  while (json.element()) texts.push(json.string());
-  return texts;
 }

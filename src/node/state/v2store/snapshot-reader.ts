@@ -2,7 +2,7 @@
  * Parses a v2 store snapshot from etcd 3.4, 3.5 or quorate. Fields may come in any order, and unknown ones are skipped.
  * The history and the statistics are optional, because storage tools omit them. Pure.
  */
-import { RefusedError } from "#lib/errors.ts";
+import { orRefusal, RefusedError } from "#lib/errors.ts";
 import { parseGoTime } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { ACTIONS, type Action, type Event, type NodeView } from "./event.ts";
@@ -13,12 +13,9 @@ import { Children, TreeNode } from "./tree-node.ts";
 
 /** @throws RefusedError v2_snapshot */
 export function readStore(saved: Uint8Array): StoreState {
-  try {
-    return new StoreReader(saved).read();
-  } catch (error) {
-    if (!(error instanceof RefusedError)) throw error;
-    throw refused(error.message, { cause: error });
-  }
+  const state = orRefusal(() => new StoreReader(saved).read());
+  if (state instanceof RefusedError) throw refused(state.message, { cause: state });
+  return state;
 }
 
 function refused(what: string, options?: ErrorOptions): RefusedError {
@@ -37,6 +34,9 @@ interface OpenNode {
   isAmongChildren: boolean;
 }
 
+type Queue = Pick<SavedHistory, "events" | "size" | "front" | "back"> & { readonly capacity: number };
+const EMPTY_QUEUE: Queue = { events: [], size: 0, front: 0, back: 0, capacity: 0 };
+
 class StoreReader {
   readonly #json: JsonReader;
 
@@ -50,8 +50,7 @@ class StoreReader {
     let index: number | undefined;
     let history: SavedHistory | undefined;
     let stats = emptyStats();
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    for (const key of json.keys()) {
       if (key === "Root") root = this.#tree();
       else if (key === "CurrentIndex") index = json.safeInteger();
       else if (key === "WatcherHub") history = this.#watcherHub();
@@ -151,8 +150,7 @@ class StoreReader {
     const json = this.#json;
     let history: SavedHistory | undefined;
     if (json.skipNull()) return undefined;
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    for (const key of json.keys()) {
       if (key === "EventHistory" && json.kind === "object") history = this.#history();
       else json.skip();
     }
@@ -161,14 +159,13 @@ class StoreReader {
 
   #history(): SavedHistory {
     const json = this.#json;
-    const queue = { events: [] as (Event | undefined)[], size: 0, front: 0, back: 0, capacity: 0 };
+    let queue = EMPTY_QUEUE;
     let startIndex = 0;
     let lastIndex = 0;
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    for (const key of json.keys()) {
       if (key === "StartIndex") startIndex = json.safeInteger();
       else if (key === "LastIndex") lastIndex = json.safeInteger();
-      else if (key === "Queue") this.#queue(queue);
+      else if (key === "Queue") queue = this.#queue();
       else json.skip();
     }
     const { events, size, front, back, capacity } = queue;
@@ -184,25 +181,19 @@ class StoreReader {
     return rebuilt.save();
   }
 
-  #queue(queue: {
-    readonly events: (Event | undefined)[];
-    size: number;
-    front: number;
-    back: number;
-    capacity: number;
-  }): void {
+  #queue(): Queue {
     const json = this.#json;
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    const queue = { ...EMPTY_QUEUE };
+    for (const key of json.keys()) {
       if (key === "Size") queue.size = json.safeInteger();
       else if (key === "Front") queue.front = json.safeInteger();
       else if (key === "Back") queue.back = json.safeInteger();
       else if (key === "Capacity") queue.capacity = json.safeInteger();
-      else if (key === "Events" && !json.skipNull()) {
-        json.enterArray();
-        while (json.element()) queue.events.push(json.skipNull() ? undefined : this.#event());
-      } else if (key !== "Events") json.skip();
+      else if (key !== "Events") json.skip();
+      else if (!json.skipNull())
+        queue.events = json.list(() => (json.skipNull() ? undefined : this.#event()));
     }
+    return queue;
   }
 
   #event(): Event {
@@ -211,8 +202,7 @@ class StoreReader {
     let node: NodeView | undefined;
     let prevNode: NodeView | undefined;
     let refresh = false;
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    for (const key of json.keys()) {
       if (key === "action") action = actionNamed(json.string());
       else if (key === "node") node = this.#view();
       else if (key === "prevNode") prevNode = json.skipNull() ? undefined : this.#view();
@@ -233,8 +223,7 @@ class StoreReader {
     let ttl = 0;
     let modifiedIndex = 0;
     let createdIndex = 0;
-    json.enterObject();
-    for (let field = json.key(); field !== undefined; field = json.key()) {
+    for (const field of json.keys()) {
       if (field === "key") key = json.string();
       else if (field === "value") value = json.string();
       else if (field === "dir") dir = json.boolean();
@@ -251,8 +240,7 @@ class StoreReader {
     const json = this.#json;
     const stats = emptyStats();
     if (json.skipNull()) return stats;
-    json.enterObject();
-    for (let key = json.key(); key !== undefined; key = json.key()) {
+    for (const key of json.keys()) {
       if (isStatName(key)) stats[key] = json.safeInteger();
       else json.skip();
     }
