@@ -1,5 +1,5 @@
 /** Hostile clients can cause only bounded memory use and work, and other clients are served meanwhile. */
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import type { RequestOptions } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
@@ -431,15 +431,17 @@ test("connections full of waiting HTTP requests do not lock out another connecti
   // On a slow machine, the backlog would otherwise last long enough for some requests to get 429.
   stopClock();
   let waiting = 0;
+  const events = new EventEmitter();
   const { port } = await serve({
     fallback({ url }, outgoing) {
-      if (url === "/wait") waiting++;
-      else outgoing.end();
+      if (url !== "/wait") outgoing.end();
+      else if (++waiting % 1000 === 0) events.emit("full");
     },
   });
-  for (const full of [1000, 2000]) {
+  for (let connections = 0; connections < 2; connections++) {
     (await RawClient.connect(port)).send(WAITS);
-    await expect.poll(() => waiting).toBe(full);
+    // `expect.poll` would advance the stopped clock.
+    await once(events, "full");
   }
   const client = await RawClient.connect(port);
   client.send(get(1, "/health"));
