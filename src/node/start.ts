@@ -132,7 +132,7 @@ class MemberLifecycle {
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
-    const join = config.discoveryReplace ? await import("./replace/native-join.ts") : undefined;
+    const join = config.hasJoinUrl ? await import("./replace/native-join.ts") : undefined;
     // Each founder asks the others whether they already run, and a held request would delay it.
     if (join !== undefined && !isRestart) peers.refusePath("/members");
     const found = isRestart
@@ -289,11 +289,7 @@ class MemberLifecycle {
 
   #logStart(isRestart: boolean): void {
     const config = this.#config;
-    if (
-      isRestart &&
-      !config.discoveryReplace &&
-      (config.discovery !== "" || config.discoveryV3 !== undefined)
-    ) {
+    if (isRestart && !config.hasJoinUrl && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
       this.#logger.warn(
         "discovery token is ignored since cluster already initialized; valid logs are found",
         { "data-dir": config.dataDir },

@@ -3,8 +3,6 @@ import { expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { allManuals } from "./support/all-manuals.ts";
@@ -51,7 +49,7 @@ test("a former name that is still read as a variable is no flag's current name",
   expect(flags.filter(([name]) => former.has(name))).toEqual([]);
 });
 
-test("the former names of --discovery, --peer-urls and --replace-after still work", async () => {
+test("the former names of --discovery and --peer-urls still work", async () => {
   const discover = flagsOf((await COMMANDS["discover"]?.load())?.flags ?? {});
   const environment = { QUORATE_TOKEN_URL: "u", QUORATE_TIMEOUT: "1s" };
   expect(parseFlags({ discover }, ["--peer-url=p"], environment).values).toMatchObject({
@@ -60,10 +58,4 @@ test("the former names of --discovery, --peer-urls and --replace-after still wor
     timeout: 0,
   });
   expect(readFlags(GLOBAL_FLAGS, ["--discovery-url=u"]).given).toEqual(new Map([["discovery", "u"]]));
-  const given = new Map([["replace-after", 1000]]);
-  expect(readEtcdFlags(NODE_FLAGS, ["--discovery-replace-after=1s"])).toEqual(given);
-  expect(withEtcdVariables(NODE_FLAGS, new Map(), { ETCD_DISCOVERY_REPLACE_AFTER: "1s" })).toMatchObject({
-    given,
-    notes: [{ level: "info" }],
-  });
 });

@@ -81,7 +81,7 @@ test("node --help has only the flags that start a member, and --help=all has eve
   expect(short).toContain("\n  --discovery URL\n");
   const all = await printed("node --help=all");
   const missing = Object.keys(NODE_FLAGS).filter((name) => !all.includes(`\n  --${name}`));
-  expect(missing).toEqual(["discovery-replace"]);
+  expect(missing).toEqual([]);
   expect(all.split("\nAccepted without effect:\n")[0]).not.toContain(". No effect");
 });
 

@@ -78,7 +78,7 @@ const command = defineCommand({
     const { config, markDir, logger } = options;
     useNameServers(config.nameServers);
     if (config.discoverySrv !== "") return joinBySrv(name, etcd, options, values.dryRun);
-    const task = config.discoveryReplace ? sideTask(options) : undefined;
+    const task = config.hasJoinUrl ? sideTask(options) : undefined;
     const side = sideProcess();
     if (side !== undefined && task !== undefined) return runSideProcess(side, task);
     if (values.dryRun) return dryRun(options);
@@ -87,7 +87,7 @@ const command = defineCommand({
     if (start === undefined) {
       // A secret on standard input must be read now. The side process logs any problem with it.
       secretProblems(options);
-      if (!config.discoveryReplace) await stoppable(refuseUnusedToken(options));
+      if (!config.hasJoinUrl) await stoppable(refuseUnusedToken(options));
       logger.info("starting etcd with its data", { "data-dir": config.dataDir });
       return runEtcd(program, etcd.forRestart(markDir), task);
     }
@@ -160,7 +160,7 @@ async function joinBySrv(
 }
 
 function joinerOf(options: JoinerOptions): Joiner | OpenJoiner {
-  return options.config.discoveryReplace ? new Joiner(options) : new OpenJoiner(options);
+  return options.config.hasJoinUrl ? new Joiner(options) : new OpenJoiner(options);
 }
 
 /** @returns undefined if the member has data, which a recovery may have given it meanwhile. */
@@ -168,7 +168,7 @@ async function prepareUnlessRecovered(
   options: JoinerOptions,
   tryStart: () => Promise<void>,
 ): Promise<Start | undefined> {
-  const guard = options.config.discoveryReplace ? new RecoveryGuard(options) : undefined;
+  const guard = options.config.hasJoinUrl ? new RecoveryGuard(options) : undefined;
   try {
     for (;;) {
       await guard?.settle();
@@ -261,7 +261,7 @@ async function dryRun(options: JoinerOptions): Promise<number> {
 
 function secretProblems({ config, serviceTls, signal }: JoinerOptions): readonly string[] {
   try {
-    if (config.discoveryReplace) signedTokenOf(config, serviceTls, signal);
+    if (config.hasJoinUrl) signedTokenOf(config, serviceTls, signal);
     return [];
   } catch (error) {
     return [`this member cannot report: ${messageOf(error)}`];
@@ -275,7 +275,7 @@ async function runProxy(config: NodeConfig, initialCluster: string): Promise<num
     ...config,
     proxy: config.proxy === "off" ? "on" : config.proxy,
     discovery: "",
-    discoveryReplace: false,
+    hasJoinUrl: false,
     discoveryV3: undefined,
     initialCluster,
   };

@@ -117,9 +117,7 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
   const join =
-    config.discoveryReplace && config.proxy === "off"
-      ? await import("#node/replace/native-join.ts")
-      : undefined;
+    config.hasJoinUrl && config.proxy === "off" ? await import("#node/replace/native-join.ts") : undefined;
   const guard = join?.guardNode(config, log.logger, starting.signal);
   const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
   // Each further round follows a recovery, which needs the member stopped.
@@ -175,7 +173,7 @@ function exitCode(reason: StopReason, logger: Logger): number {
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
   const logger = log.logger.named(CALLER);
-  if (config.discoveryReplace && config.proxy === "off") forgetProxy(config.dataDir);
+  if (config.hasJoinUrl && config.proxy === "off") forgetProxy(config.dataDir);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
     return asProxy(config, () => findPeers(config, proxyTools(log, signal)), log);
@@ -193,7 +191,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
 }
 
 async function findPeers(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
-  if (!config.discoveryReplace) return proxyPeerUrls(config, tools);
+  if (!config.hasJoinUrl) return proxyPeerUrls(config, tools);
   const found = await (await import("#node/replace/native-join.ts")).bootstrapOrReplace(config, tools);
   assert(found.type === "proxy", () => "a node with --proxy became a member");
   return found.peerUrls;

@@ -13,7 +13,7 @@ export function joinSettings(
   text: string,
   secretFile: string,
   environment: Environment,
-): Pick<NodeConfig, "discovery" | "discoveryReplace" | "discoverySecret" | "secretFile"> {
+): Pick<NodeConfig, "discovery" | "hasJoinUrl" | "discoverySecret" | "secretFile"> {
   // Tools that encode URLs turn "#" into "%23", which would be sent to the service as a part of the path.
   const [discovery = "", ...fragment] = text.split(/#|(?<=[0-9a-f]{48}\/*)%23/);
   const variable = secretFile === "" ? environment[SECRET_VARIABLE] : undefined;
@@ -21,15 +21,15 @@ export function joinSettings(
   // A secret beside an open token means a damaged URL, which must not found a cluster on the service's word.
   const isSigned =
     discoverySecret !== undefined || secretFile !== "" || SIGNED_TOKEN.test(tokenIn(discovery));
-  return { discovery, discoveryReplace: discovery !== "" && isSigned, discoverySecret, secretFile };
+  return { discovery, hasJoinUrl: discovery !== "" && isSigned, discoverySecret, secretFile };
 }
 
 /** @throws UsageError, because only a signed report says which cluster to join. */
 export function checkJoinOnly(
   { joinOnly, rejoin, discoveryFallback }: Pick<NodeConfig, "joinOnly" | "rejoin" | "discoveryFallback">,
-  { discoveryReplace }: Pick<NodeConfig, "discoveryReplace">,
+  { hasJoinUrl }: Pick<NodeConfig, "hasJoinUrl">,
 ): void {
-  if (discoveryReplace || (!joinOnly && !rejoin && discoveryFallback !== "wait")) return;
+  if (hasJoinUrl || (!joinOnly && !rejoin && discoveryFallback !== "wait")) return;
   const flag = joinOnly ? "--join-only" : rejoin ? "--rejoin" : "--discovery-fallback wait";
   throw new UsageError(`${flag} needs a join URL; get one for a running cluster with \`quorate adopt\``);
 }
@@ -37,9 +37,9 @@ export function checkJoinOnly(
 /** @throws UsageError, because the key for backups comes from the secret. */
 export function backupSettings(
   { backupTo, backupInterval, backupKeep }: FlagValues<typeof BACKUP_FLAGS>,
-  { discoveryReplace }: Pick<NodeConfig, "discoveryReplace">,
+  { hasJoinUrl }: Pick<NodeConfig, "hasJoinUrl">,
 ): Pick<NodeConfig, "backupTo" | "backupIntervalMs" | "backupKeep"> {
-  if (backupTo !== "" && !discoveryReplace)
+  if (backupTo !== "" && !hasJoinUrl)
     throw new UsageError("--backup-to needs a join URL; get one for a running cluster with `quorate adopt`");
   return { backupTo, backupIntervalMs: backupInterval, backupKeep };
 }

@@ -61,14 +61,14 @@ export interface NodeConfig {
   readonly discovery: string;
   readonly discoveryProxy: string;
   readonly discoveryFallback: "proxy" | "exit" | "wait";
-  /** True for a join URL. `discovery` is then the URL without its secret. */
-  readonly discoveryReplace: boolean;
+  /** If true, `discovery` is the join URL without its secret. */
+  readonly hasJoinUrl: boolean;
   /** Unchecked, from the URL or the variable. It overrides `secretFile`. */
   readonly discoverySecret: string | undefined;
   readonly secretFile: string;
   readonly joinOnly: boolean;
   readonly rejoin: boolean;
-  readonly discoveryReplaceAfterMs: number;
+  readonly replaceAfterMs: number;
   /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
   readonly backupTo: string;
   readonly backupIntervalMs: number;

@@ -5,7 +5,7 @@
  */
 
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
-import { boolean, type FlagValues, flagsOf, formerly, text, withChoices } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, flagsOf, text, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
@@ -104,11 +104,7 @@ const GROUPS = {
     "secret-file": extension(SECRET_FLAGS["secret-file"]),
     "join-only": extension(JOIN_ONLY_FLAG),
     rejoin: extension(REJOIN_FLAG),
-    "discovery-replace": {
-      ...extension(boolean("not needed: a join URL replaces dead members")),
-      isHidden: true,
-    },
-    "replace-after": extension(formerly("discovery-replace-after", REPLACE_AFTER_FLAG)),
+    "replace-after": extension(REPLACE_AFTER_FLAG),
     "backup-to": extension(BACKUP_FLAGS["backup-to"]),
     "backup-interval": extension(BACKUP_FLAGS["backup-interval"]),
     "backup-keep": extension(BACKUP_FLAGS["backup-keep"]),

@@ -25,7 +25,6 @@ export function nodeHelpGroups(): FlagGroups {
   const idle: Record<string, NodeFlag<unknown>> = {};
   for (const [title, table] of Object.entries(NODE_FLAG_GROUPS))
     for (const [name, flag] of Object.entries(table)) {
-      if (flag.isHidden) continue;
       const isIdle = flag.support === "noEffect" || flag.support === "obsolete";
       const isOld =
         flag.successor !== undefined ||

@@ -237,7 +237,7 @@ function complete(
     ...backupSettings(settings, joining),
     discoveryProxy: settings.discoveryProxy,
     discoveryFallback: settings.discoveryFallback,
-    discoveryReplaceAfterMs: settings.replaceAfter,
+    replaceAfterMs: settings.replaceAfter,
     joinOnly: settings.joinOnly,
     rejoin: settings.rejoin,
     discoverySrv: settings.discoverySrv,

@@ -204,7 +204,7 @@ export class Joiner {
 }
 
 export function newcomerOf(config: NodeConfig, size: number): Newcomer {
-  const { name, advertisePeerUrls: peerUrls, discoveryReplaceAfterMs: replaceAfterMs } = config;
+  const { name, advertisePeerUrls: peerUrls, replaceAfterMs } = config;
   return { name, peerUrls, size, replaceAfterMs, isSpare: config.discoveryFallback === "wait" };
 }
 

@@ -235,7 +235,7 @@ function judgeIdentity(
   if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
   const advertised = config.advertisePeerUrls.join(",");
   // With a join URL, the member updates its URL when it starts.
-  if (config.discoveryReplace && isStopped) return [];
+  if (config.hasJoinUrl && isStopped) return [];
   return [
     error(
       "peer_url_changed",

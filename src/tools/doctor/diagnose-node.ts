@@ -54,7 +54,7 @@ export async function diagnoseNode(
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
   const isRegistered = isVisible && hasRegistered(config);
   // A former proxy that may replace a member decides again at each start.
-  const staysProxy = disk?.kind === "proxy" && !config.discoveryReplace;
+  const staysProxy = disk?.kind === "proxy" && !config.hasJoinUrl;
   const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;
 
@@ -90,7 +90,7 @@ export async function diagnoseNode(
   const { peer: tls, client: clientTls } = files.tls;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
   const isJoining =
-    config.discoveryReplace &&
+    config.hasJoinUrl &&
     secret.length === 0 &&
     self !== undefined &&
     !hasLog &&
@@ -233,7 +233,7 @@ async function diagnoseFounders(
   }
   const { section } = found;
   // A signed token matters for as long as its cluster lives.
-  if (config.discoveryReplace) return data === undefined ? found : { ...found, isIncomplete: false };
+  if (config.hasJoinUrl) return data === undefined ? found : { ...found, isIncomplete: false };
   if (
     data === undefined ||
     section === undefined ||

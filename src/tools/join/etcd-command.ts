@@ -65,7 +65,7 @@ export class EtcdCommand {
     const path = this.#flag("config-file");
     this.#file = path === "" ? undefined : parseFile(path);
     const settings = discovery === "" ? {} : { discovery };
-    const { discoveryReplace: isSigned } = joinSettings(discovery, "", {});
+    const { hasJoinUrl: isSigned } = joinSettings(discovery, "", {});
     const reads = (name: string): boolean =>
       (READ.test(name) || Object.hasOwn(OWN_FLAGS, name)) && !(isSigned && OTHER_BEGINNINGS.test(name));
     const read = this.#edit((name) => reads(name) && Object.hasOwn(NODE_FLAGS, name), settings);
@@ -74,7 +74,7 @@ export class EtcdCommand {
     const command = readNodeConfig(flags, read.environment, silentLogger, undefined, () => file ?? "");
     assert(command.type === "run", () => "--help and --version are not read");
     this.config = command.config;
-    this.#isForced = this.config.forceNewCluster && (isSigned || this.config.discoveryReplace);
+    this.#isForced = this.config.forceNewCluster && (isSigned || this.config.hasJoinUrl);
   }
 
   /** Whether etcd's own settings ask for a proxy explicitly. */

@@ -62,13 +62,10 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
 }
 
 /** Omits the defaults, so that a node's `ETCD_` variable or configuration file can set the same flags. */
-function sharedSettings(
-  values: JoinValues,
-  joining: Pick<NodeConfig, "discoveryReplace">,
-): Partial<NodeConfig> {
+function sharedSettings(values: JoinValues, joining: Pick<NodeConfig, "hasJoinUrl">): Partial<NodeConfig> {
   const settingsOf = (each: JoinValues): Partial<NodeConfig> => ({
     nameServers: each.nameServer,
-    discoveryReplaceAfterMs: each.replaceAfter,
+    replaceAfterMs: each.replaceAfter,
     joinOnly: each.joinOnly,
     rejoin: each.rejoin,
     discoveryFallback: each.discoveryFallback,

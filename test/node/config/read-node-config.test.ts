@@ -215,10 +215,10 @@ test("-h, --help and --version select help or the version instead of running a n
   ]);
 });
 
-test("the help lists every flag but --discovery-replace, with its environment variable", () => {
+test("the help lists every flag with its environment variable", () => {
   const help = describeFlags(nodeHelpGroups());
   const missing = Object.keys(NODE_FLAGS).filter((name) => !help.includes(`--${name}`));
-  expect(missing).toEqual(["discovery-replace"]);
+  expect(missing).toEqual([]);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
 });
 
@@ -334,7 +334,7 @@ test("--v2-deprecation=not-yet is rejected from --cluster-version 3.6 on, unless
 test("a node reads the QUORATE_ variables of the flags that etcd lacks, unless something else sets the flag", () => {
   const discovery = `http://service/${"a".repeat(48)}`;
   const environment = { QUORATE_REPLACE_AFTER: "7s", QUORATE_JOIN_ONLY: "true" };
-  const expected = { discoveryReplaceAfterMs: 7000, joinOnly: true };
+  const expected = { replaceAfterMs: 7000, joinOnly: true };
   expect(read([`--discovery=${discovery}`], environment).config).toMatchObject(expected);
   expect(read([`--config-file=${file(`discovery: ${discovery}`)}`], environment).config).toMatchObject(
     expected,
@@ -343,7 +343,7 @@ test("a node reads the QUORATE_ variables of the flags that etcd lacks, unless s
     ...environment,
     ETCD_REPLACE_AFTER: "9s",
   });
-  expect(overridden.config).toMatchObject({ discoveryReplaceAfterMs: 9000, joinOnly: false });
+  expect(overridden.config).toMatchObject({ replaceAfterMs: 9000, joinOnly: false });
   expect(() => read([], { QUORATE_REPLACE_AFTER: "soon" })).toThrow('"soon" for QUORATE_REPLACE_AFTER');
 });
 

@@ -5,7 +5,7 @@ import { readSubject } from "#tools/doctor/subject.ts";
 
 const TOKEN_URL = "https://discovery.example.com/TOKEN";
 const URL = `${TOKEN_URL}#SECRET`;
-const JOINING = { discovery: TOKEN_URL, discoveryReplace: true };
+const JOINING = { discovery: TOKEN_URL, hasJoinUrl: true };
 
 test.each([
   [`quorate join --discovery ${URL} -- etcd`, {}],

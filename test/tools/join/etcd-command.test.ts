@@ -95,7 +95,7 @@ test("join also reads a node's variables for the flags that they share", () => {
   expect(joiningConfig(values, config, {})).toMatchObject({
     joinOnly: true,
     backupTo: "/b",
-    discoveryReplaceAfterMs: 7000,
+    replaceAfterMs: 7000,
   });
 });
 

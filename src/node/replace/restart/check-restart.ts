@@ -49,7 +49,7 @@ export async function checkRestart(options: JoinerOptions, guard: Guard): Promis
 /** Describes the decision of `checkRestart`, and changes nothing. @returns undefined without data. */
 export async function explainRestart(options: JoinerOptions): Promise<string | undefined> {
   const { config } = options;
-  const decision = config.discoveryReplace
+  const decision = config.hasJoinUrl
     ? await judgeRestart(options, undefined)
     : hasMemberData(config)
       ? START

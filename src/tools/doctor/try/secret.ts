@@ -20,8 +20,8 @@ export function trySecret(joinUrl: string, secret: () => string | undefined): re
 
 /** @param config Has the member's own paths. */
 export function tryMemberSecret(config: NodeConfig, { program, joinArgv, site }: Launch): readonly Finding[] {
-  const { discovery, discoveryReplace, discoverySecret, secretFile } = config;
-  if (!discoveryReplace) return [];
+  const { discovery, hasJoinUrl, discoverySecret, secretFile } = config;
+  if (!hasJoinUrl) return [];
   if (program === "etcd" && joinArgv === undefined) {
     const fix = 'start it as `quorate join --discovery "$JOIN_URL" -- etcd …`';
     return [error("token_needs_join", "etcd cannot use a signed token by itself", fix)];
