@@ -9,18 +9,12 @@ import { allManuals } from "./support/all-manuals.ts";
 
 /** The variables that several commands describe in different words, and the one thing that each means. */
 const MEANINGS = {
-  QUORATE_ACCESS_KEY_FILE: "the user's key for the service",
-  QUORATE_CACERT: "the CA of the servers that the command connects to",
-  QUORATE_CERT: "the certificate that the command presents to them",
   QUORATE_DATA_DIR: "the directory of the service's registry",
   QUORATE_DISCOVERY: "the cluster's discovery URL",
   QUORATE_DOMAIN: "a token's own domain",
   QUORATE_JSON: "print JSON",
   QUORATE_LABEL: "a token's label",
-  QUORATE_LOG_FORMAT: "the format of log lines",
-  QUORATE_NAME_SERVER: "the DNS servers to ask",
   QUORATE_SIZE: "the number of members",
-  QUORATE_TIMEOUT: "the timeout of one request",
 };
 
 const flags = [...(await allManuals()).values()].flatMap((manual) => Object.entries(flagsOf(manual.flags)));
@@ -44,9 +38,19 @@ test("a flag of quorate's own takes the same kind of value in every command", ()
   expect(mixed.map(([name]) => name)).toEqual([]);
 });
 
-test("a former name that is still read as a variable is no flag's current name", () => {
-  const former = new Set(flags.map(([, { formerName }]) => formerName));
-  expect(flags.filter(([name]) => former.has(name))).toEqual([]);
+test("a former name is no flag's current name, except for the TLS files that doctor also uses for the service", () => {
+  const former = new Set(flags.flatMap(([, { formerNames = [] }]) => formerNames));
+  expect(new Set(flags.map(([name]) => name).filter((name) => former.has(name)))).toEqual(
+    new Set(["cacert", "cert", "key"]),
+  );
+});
+
+test("every command with --cacert takes the service's CA as --discovery-cacert, which errors advise", async () => {
+  const lacking = [...(await allManuals())].filter(([, manual]) => {
+    const names = Object.entries(flagsOf(manual.flags)).flatMap(([name, { alias }]) => [name, alias]);
+    return names.includes("cacert") && !names.includes("discovery-cacert");
+  });
+  expect(lacking.map(([name]) => name)).toEqual([]);
 });
 
 test("the former names of --discovery and --peer-urls still work", async () => {

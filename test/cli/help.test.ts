@@ -71,6 +71,12 @@ test.each([
   expect(await printed(line)).toMatch(/\n\nExamples:\n {2}\S/);
 });
 
+test("the list of commands describes each one in the words of its own help", () => {
+  const titleOf = (name: string): string | undefined => manuals.get(`quorate ${name}`)?.help.split("\n")[0];
+  const names = Object.keys(COMMANDS);
+  expect(names.map(titleOf)).toEqual(names.map((name) => `quorate ${name}: ${COMMANDS[name]?.summary}`));
+});
+
 test("the list of commands begins with where to start", async () => {
   expect(await printed("--help")).toMatch(/\n\nStart here:\n {2}up .*\n {2}serve .*\n {2}new .*\n\n/);
 });

@@ -1,15 +1,11 @@
 /** `quorate adopt`: gives a running cluster a signed token, or points an existing token at it. */
 
-import { tokenService } from "#client/http/token-service.ts";
-import { withPatience } from "#client/http/with-patience.ts";
 import { adoptCluster } from "#client/signed/adopt-cluster.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import { readCluster } from "#client/signed/read-cluster.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
+import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import {
   boolean,
   type FlagValues,
@@ -22,12 +18,12 @@ import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { plural } from "#lib/plural.ts";
 import { ACCESS_FLAGS, clientAccess } from "#node/replace/cluster-access.ts";
 import { reachOf } from "#tools/doctor/hosts.ts";
-import { JOIN_FLAGS } from "#tools/join/join-flags.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { defineCommand, printNote } from "../support/command.ts";
-import { readKey, SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
+import { signedTokenAt } from "../support/signed-token-at.ts";
 
 const { "insecure-transport": _, ...CREDENTIAL_FLAGS } = ACCESS_FLAGS;
 
@@ -46,7 +42,7 @@ const FLAGS = {
     ...SECRET_FLAGS,
     yes: withoutVariable(boolean("move the token away from the cluster that it follows now")),
   },
-  Service: { ...SERVICE_FLAGS.Service, ...JOIN_FLAGS["Discovery service"] },
+  "Discovery service": { ...SERVICE_FLAGS.Service, ...DISCOVERY_TLS_FLAGS },
 } as const;
 
 type Values = FlagValues<MergedGroups<typeof FLAGS>>;
@@ -62,6 +58,9 @@ With \`--discovery\`, it reports the members once under that join URL. This rest
 To move a token to another service, change the server in its join URL. In both cases, repeat the token's \`--label\` and \`--domain\`.
 `;
 
+const OPEN_TOKEN =
+  "--discovery is an open token, which cannot follow a cluster; leave it out to get a join URL";
+
 export const adopt = defineCommand({
   flags: FLAGS,
   help: HELP,
@@ -71,18 +70,11 @@ export const adopt = defineCommand({
     '# Keep the join URL after restoring the cluster from a snapshot\nquorate adopt --discovery "$JOIN_URL" --endpoints http://10.0.1.11:2379 --yes',
   ],
   async run(values, _args, { given }) {
-    const { url, key } = tokenOf(values, given);
-    const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
-    if ((certFile === "") !== (keyFile === ""))
-      throw new UsageError("--discovery-cert and --discovery-key must be set together");
-    const service = {
-      ...tokenService(url, { caFile, certFile, keyFile }),
-      key: values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile),
-      timeoutMs: values.timeout,
-    };
+    const joinUrl = joinUrlOf(values, given);
+    const token = signedTokenAt(joinUrl, values, OPEN_TOKEN, { timeoutMs: values.timeout });
     const connections = connect(values);
     const { clusterId, members, size } = await adoptCluster(
-      { token: new SignedToken(withPatience(service), key), readCluster: () => readAll(connections) },
+      { token, readCluster: () => readAll(connections) },
       { ...settingsOf(values), supersedes: values.yes },
     ).finally(() => {
       for (const connection of connections) connection.close();
@@ -91,7 +83,7 @@ export const adopt = defineCommand({
     const names = members.map(({ name, id }) => name || id).toSorted();
     const summary = `token follows cluster ${clusterId} (${names.join(", ")}), and is for ${plural(size, "member")}`;
     const isNew = values.discovery === "";
-    process.stdout.write(isNew ? `${url}#${key.reveal()}\n` : `The ${summary}\n`);
+    process.stdout.write(isNew ? `${joinUrl}\n` : `The ${summary}\n`);
     if (isNew)
       printNote(
         `the ${summary}. Save the join URL, because the service does not know its secret.\n` +
@@ -102,23 +94,18 @@ export const adopt = defineCommand({
   },
 });
 
-function tokenOf(values: Values, given: ReadonlySet<string>): { url: string; key: TokenKey } {
-  if (values.discovery === "") {
+/** Without `--discovery`, it returns the URL of a new token. */
+function joinUrlOf({ discovery, server }: Values, given: ReadonlySet<string>): string {
+  if (discovery === "") {
     const extra = ["yes", "secret-file"].find((name) => given.has(name));
     if (extra !== undefined) throw new UsageError(`--${extra} needs --discovery`);
     const key = new TokenKey();
-    return { url: `${values.server}/${key.token}`, key };
+    return `${server}/${key.token}#${key.reveal()}`;
   }
-  const { url, key } = readJoinUrl(values.discovery, secretFrom(values.secretFile));
-  if (key === undefined)
-    throw new UsageError(
-      "--discovery is an open token, which cannot follow a cluster; leave it out to get a join URL",
-    );
-  if (given.has("server") && !url.startsWith(`${values.server}/`))
-    throw new UsageError(
-      `--server ${values.server} is not the server of ${url}; to move the token, change the server in --discovery`,
-    );
-  return { url, key };
+  if (!given.has("server") || discovery.startsWith(`${server}/`)) return discovery;
+  throw new UsageError(
+    `--server ${server} is not the server of --discovery; to move the token, change the server in --discovery`,
+  );
 }
 
 /** As with etcdctl, an endpoint without a scheme uses TLS if there is a certificate. */

@@ -28,7 +28,7 @@ import { InstalledService } from "../support/installed-service.ts";
 const FLAGS = {
   Backups: {
     from: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
-    discovery: text("join URL of the cluster whose backups to read", "", "URL"),
+    discovery: text("join URL of the cluster whose backups to read", "", "JOIN_URL"),
     ...SECRET_FLAGS,
     time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
     to: withoutVariable(
@@ -44,17 +44,18 @@ const FLAGS = {
 
 type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 
-const HELP = `quorate backup: list and fetch backups, or back up the service's registry
+const HELP = `quorate backup: back up the registry, or list and fetch a cluster's backups
 
 Usage: quorate backup --from DIR|S3URL [--discovery JOIN_URL] [FILE]
        quorate backup [--data-dir DIR] FILE | --to DIR|S3URL
 
-With --from, it lists the backups that the cluster has made with --backup-to. With FILE, it
-decrypts the newest intact one into an etcd snapshot. It contacts neither the cluster nor the
-service. Without --discovery, it reads the registry's backups instead.
+With --from, it lists the backups that the cluster has made with --backup-to. With FILE, which
+must not exist, it decrypts the newest intact one into an etcd snapshot. It contacts neither the
+cluster nor the service. Without --discovery, it reads the registry's backups instead.
 
 Without --from, it backs up the registry of the service that the package runs on this machine.
 For another registry, use --data-dir or the service's --store flags. The service can keep running.
+The new backup replaces FILE.
 With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
 
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
@@ -95,6 +96,9 @@ async function read(
   { from, discovery, secretFile, time }: Values,
   file: string | undefined,
 ): Promise<string> {
+  // The file may be the only copy of an older backup, or the database of a running member.
+  if (file !== undefined && existsSync(file))
+    throw new RefusedError("target_not_empty", `${file} exists; move it away, or choose another file`);
   const isCluster = discovery !== "";
   const format = isCluster ? clusterFormat(discovery, secretFile) : registryFormat(secretFile);
   const store = new BackupStore(await openDestination(from), format);

@@ -55,7 +55,7 @@ const POWERSHELL = `Register-ArgumentCompleter -Native -CommandName quorate -Scr
 
 export const SCRIPTS = { bash: BASH, zsh: ZSH, fish: FISH, powershell: POWERSHELL };
 
-const HELP = `quorate completion: print a script that completes commands, flags and values in a shell
+const HELP = `quorate completion: print a completion script for a shell
 
 Usage: quorate completion bash|zsh|fish|powershell
 

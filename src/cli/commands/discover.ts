@@ -4,6 +4,7 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
+import { constants } from "node:os";
 import { parseTokenUrl } from "#client/http/token-url.ts";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
@@ -13,14 +14,16 @@ import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { choice, duration, formatDuration, formerly, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { clientTls, TLS_FLAGS } from "../support/client-flags.ts";
+import { TLS_FLAGS } from "../support/client-flags.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
+import { stopSignal } from "../support/stop-signal.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
@@ -44,8 +47,6 @@ const FLAGS = {
   TLS: TLS_FLAGS,
 };
 
-const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 143 };
-
 /** The advice after a timeout, by how far the registration got. */
 const AFTER_TIMEOUT = {
   none: "the discovery service was unavailable, so this command did not register the member. Check --discovery and the service",
@@ -68,15 +69,6 @@ For a signed token, use \`quorate join\` instead.
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
 
-class Interrupted extends RefusedError {
-  readonly exitCode: number;
-
-  constructor(signal: string) {
-    super("interrupted", "interrupted; any registration is kept. Run the same command again to continue");
-    this.exitCode = EXIT_SIGNAL[signal] ?? 1;
-  }
-}
-
 export const discover = defineCommand({
   flags: FLAGS,
   help: HELP,
@@ -88,16 +80,23 @@ export const discover = defineCommand({
       throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
     refuseSigned(values.discovery);
     useNameServers(values.nameServer);
-    const request: RegistrationRequest = {
-      tokenUrl: values.discovery,
-      name: values.name,
-      peerUrls: values.peerUrls,
-    };
+    const request = { tokenUrl: values.discovery, name: values.name, peerUrls: values.peerUrls };
     checkRequest(request);
-    const tls = clientTls(values);
+    const tls = discoveryTls(values);
     const line = new ProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
-    const stop = abortOnSignalOrTimeout(values.timeout, () => AFTER_TIMEOUT[registration]);
+    const stop = new AbortController();
+    let exitCode = 1;
+    void stopSignal(() => {}).then((signal) => {
+      exitCode = 128 + constants.signals[signal];
+      const advice = "any registration is kept. Run the same command again to continue";
+      return stop.abort(new RefusedError("interrupted", `interrupted; ${advice}`));
+    });
+    const onTimeout = (): void => {
+      const problem = `the cluster was not complete within ${formatDuration(values.timeout)}`;
+      stop.abort(new EnvironmentError("timeout", `${problem}; ${AFTER_TIMEOUT[registration]}`));
+    };
+    if (values.timeout > 0) setTimeout(onTimeout, values.timeout).unref();
     try {
       const { cluster, before } = await registerV2(
         { ...request, tls },
@@ -114,17 +113,19 @@ export const discover = defineCommand({
         stop.signal,
       );
       line.end();
-      if (before) noteEarlierRegistration(line, request.name);
+      // Registering again is safe after an interrupted start, but not after the loss of the data directory.
+      if (before)
+        printNote(
+          `${JSON.stringify(request.name)} is already registered. If it has run before and lost its data directory, ` +
+            "do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
+        );
       process.stdout.write(formatEnvironment(variablesOf(request, cluster), values.format));
       return 0;
     } catch (error) {
       line.end();
       if (!(error instanceof RefusedError)) throw error;
       printNote(error.message);
-      if (error instanceof Interrupted) return error.exitCode;
-      return error.code === "cluster_full" ? EXIT_FULL : 1;
-    } finally {
-      stop.done();
+      return error.code === "cluster_full" ? EXIT_FULL : exitCode;
     }
   },
 });
@@ -162,43 +163,8 @@ function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
   }
 }
 
-/** Registering again is safe after an interrupted start, but not after the loss of the data directory. */
-function noteEarlierRegistration(line: ProgressLine, name: string): void {
-  line.note(
-    `${JSON.stringify(name)} is already registered. If it has run before and lost its data directory, ` +
-      "do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
-  );
-}
-
 function describeProgress({ size, names }: RegistrationProgress): string {
   const missing = size - names.length;
   const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
   return `${names.length} of ${plural(size, "member")} registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
-}
-
-/** A signal that is aborted by Ctrl-C, by SIGTERM, or when the time is up. */
-function abortOnSignalOrTimeout(
-  timeoutMs: number,
-  advice: () => string,
-): { readonly signal: AbortSignal; readonly done: () => void } {
-  const controller = new AbortController();
-  const onSignal = (signal: NodeJS.Signals): void => controller.abort(new Interrupted(signal));
-  const onTimeout = (): void =>
-    controller.abort(
-      new EnvironmentError(
-        "timeout",
-        `the cluster was not complete within ${formatDuration(timeoutMs)}; ${advice()}`,
-      ),
-    );
-  const timer = timeoutMs === 0 ? undefined : setTimeout(onTimeout, timeoutMs);
-  process.once("SIGINT", onSignal);
-  process.once("SIGTERM", onSignal);
-  return {
-    signal: controller.signal,
-    done: () => {
-      clearTimeout(timer);
-      process.off("SIGINT", onSignal);
-      process.off("SIGTERM", onSignal);
-    },
-  };
 }

@@ -1,13 +1,13 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 
 import { secretFrom } from "#client/signed/secret-from.ts";
-import { boolean, duration, text } from "#lib/flags/flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, duration, text, withAlias } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
-import { clientTls } from "../support/client-flags.ts";
 import { defineCommand } from "../support/command.ts";
 import { InstalledService } from "../support/installed-service.ts";
 
@@ -18,14 +18,14 @@ const FLAGS = {
   },
   "Signed token": SECRET_FLAGS,
   ...NAME_SERVER_FLAGS,
+  // These files also serve for the discovery service, whose errors name the aliases.
   TLS: {
-    cacert: text(
-      "CA bundle to verify the service and members with, instead of the system's (PEM)",
-      "",
-      "FILE",
+    cacert: withAlias(
+      "discovery-cacert",
+      text("CA bundle to verify the service and members with, instead of the system's (PEM)", "", "FILE"),
     ),
-    cert: text("client certificate (PEM)", "", "FILE"),
-    key: text("private key for --cert (PEM)", "", "FILE"),
+    cert: withAlias("discovery-cert", text("client certificate (PEM)", "", "FILE")),
+    key: withAlias("discovery-key", text("private key for --cert (PEM)", "", "FILE")),
   },
 };
 
@@ -61,8 +61,9 @@ export const doctor = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   wrapsProgram: true,
   async run(values, args, { afterDashes }) {
-    const { json, timeout: timeoutMs } = values;
-    const tls = clientTls(values);
+    const { json, timeout: timeoutMs, cacert: caFile, cert: certFile, key: keyFile } = values;
+    if ((certFile === "") !== (keyFile === "")) throw new UsageError("--cert and --key must be set together");
+    const tls = { caFile, certFile, keyFile };
     const subject = readSubject(args, afterDashes, process.env);
     const installed = args.length + subject.nodes.length === 0 ? InstalledService.find() : undefined;
     const local = installed?.address();

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
@@ -35,7 +36,7 @@ import {
 import { srvSettings } from "#tools/join/srv-settings.ts";
 import { tryEtcd } from "#tools/join/try-etcd.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
-import { endBySignal } from "../support/stop-signal.ts";
+import { endBySignal, STOP_SIGNALS } from "../support/stop-signal.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
 
@@ -59,7 +60,6 @@ Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT
 `;
 
 const WAL_POLL_MS = 100;
-const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
 const command = defineCommand({
   flags: JOIN_FLAGS,
@@ -120,12 +120,11 @@ export const join: Command = {
 };
 
 function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
-  const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
   const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
   return {
     config: joiningConfig(values, config, process.env),
     credentials: values,
-    serviceTls: { caFile, certFile, keyFile },
+    serviceTls: discoveryTls(values),
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,

@@ -1,24 +1,18 @@
 /** `quorate recover`: restores a cluster that has lost its quorum, or all its machines. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { tokenService } from "#client/http/token-service.ts";
-import { withPatience } from "#client/http/with-patience.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
-import { RefusedError, UsageError } from "#lib/errors.ts";
-import { boolean, duration, formatDuration, integer, text, withoutVariable } from "#lib/flags/flags.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
+import { boolean, duration, formatDuration, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { nextLine } from "#tools/ctl/input.ts";
-import { JOIN_FLAGS } from "#tools/join/join-flags.ts";
 import { ANSWER_MS, Recovery } from "#tools/recover/recover-cluster.ts";
 import { defineCommand } from "../support/command.ts";
-import { readKey, SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
+import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "../support/signed-token-at.ts";
 
 const FLAGS = {
   Recovery: {
-    discovery: text("join URL; defaults to ETCD_DISCOVERY", "", "JOIN_URL"),
-    ...SECRET_FLAGS,
+    ...JOIN_URL_FLAGS,
     yes: withoutVariable(boolean("accept the plan and its loss without asking")),
     wait: withoutVariable(
       duration(
@@ -29,7 +23,7 @@ const FLAGS = {
       ),
     ),
   },
-  "Discovery service": JOIN_FLAGS["Discovery service"],
+  "Discovery service": DISCOVERY_TLS_FLAGS,
   "If the service has lost the token": {
     size: withoutVariable(integer("number of voting members; 0 does not create the token", 0, 0, 255)),
     ...SETTING_FLAGS,
@@ -37,7 +31,7 @@ const FLAGS = {
   },
 } as const;
 
-const HELP = `quorate recover: restore a cluster that has lost its quorum, or all its machines
+const HELP = `quorate recover: restore a cluster that has lost its quorum or its machines
 
 Usage: quorate recover --discovery JOIN_URL [--yes] [FLAGS]
 
@@ -48,6 +42,9 @@ The command shows the plan and the loss, and asks. It refuses while a quorum exi
 Exit codes: 0 the new cluster runs, 1 refused or failed, 2 bad usage.
 `;
 
+const OPEN_TOKEN =
+  "--discovery is an open token, which cannot recover a cluster; see `quorate docs cluster/lost-quorum without-a-join-url`";
+
 export const recover = defineCommand({
   flags: FLAGS,
   help: HELP,
@@ -56,28 +53,9 @@ export const recover = defineCommand({
     '# Recover although the discovery service has also lost its registry\nquorate recover --discovery "$JOIN_URL" --size 3',
   ],
   async run(values) {
-    const discovery = values.discovery || (process.env["ETCD_DISCOVERY"] ?? "");
-    if (discovery === "") throw new UsageError("--discovery is missing: set it to the cluster's join URL");
-    const { url, key } = readJoinUrl(discovery, secretFrom(values.secretFile));
-    if (key === undefined)
-      throw new UsageError(
-        "--discovery is an open token, which cannot recover a cluster; see `quorate docs cluster/lost-quorum without-a-join-url`",
-      );
-    const {
-      discoveryCacert: caFile,
-      discoveryCert: certFile,
-      discoveryKey: keyFile,
-      accessKeyFile,
-      size,
-    } = values;
-    if ((certFile === "") !== (keyFile === ""))
-      throw new UsageError("--discovery-cert and --discovery-key must be set together");
-    const service = {
-      ...tokenService(url, { caFile, certFile, keyFile }),
-      key: accessKeyFile === "" ? undefined : readKey(accessKeyFile),
-    };
+    const { size } = values;
     await new Recovery({
-      token: new SignedToken(withPatience(service), key),
+      token: signedTokenAt(joinUrlIn(values), values, OPEN_TOKEN),
       clock: { now: () => performance.now(), date: Date.now, sleep },
       waitMs: values.wait,
       settings: size === 0 ? undefined : { ...settingsOf(values), size },

@@ -42,7 +42,7 @@ An SQLite source needs its own size in free space in \`TMPDIR\`.
 To copy between etcd clusters with different credentials, go through a directory.
 `;
 
-const HELP = `quorate registry: manage the discovery service's registry
+const HELP = `quorate registry: move the registry between SQLite and etcd, or restore a backup
 
 Usage: quorate registry COMMAND [FLAGS]
 `;

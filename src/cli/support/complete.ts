@@ -36,8 +36,8 @@ export async function complete(root: Manual, line: readonly string[]): Promise<s
 
 function flagNamed({ flags }: Manual, word: string): Flag<unknown> | undefined {
   const typed = word.replace(/^--?/, "");
-  return Object.entries(flagsOf(flags)).find(([name, { short, formerName, alias }]) =>
-    [name, short, formerName, alias].includes(typed),
+  return Object.entries(flagsOf(flags)).find(([name, { short, formerNames = [], alias }]) =>
+    [name, short, ...formerNames, alias].includes(typed),
   )?.[1];
 }
 

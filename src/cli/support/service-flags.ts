@@ -1,12 +1,21 @@
-/** The flags, and the client made from them, that `quorate new`, `adopt` and `token` share. */
+/** The flags, and the client made from them, that the commands for tokens share. */
 
 import type { NewToken } from "#client/client-types.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
-import { duration, type FlagValues, integer, type MergedGroups, text, withAlias } from "#lib/flags/flags.ts";
+import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import {
+  duration,
+  type FlagValues,
+  formerly,
+  integer,
+  type MergedGroups,
+  text,
+  withAlias,
+} from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
-import { clientTls, TLS_FLAGS } from "./client-flags.ts";
+import { TLS_FLAGS } from "./client-flags.ts";
 import { InstalledService } from "./installed-service.ts";
 
 export const SERVICE_FLAGS = {
@@ -14,9 +23,9 @@ export const SERVICE_FLAGS = {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
     // QUORATE_KEY_FILE names a server's private key, so the former name works only as a flag.
     "access-key-file": withAlias("key-file", text("file with your key for the service", "", "FILE")),
-    timeout: duration("how long to wait for the service", "10s", 1, 3_600_000),
+    timeout: duration("timeout for each request", "10s", 1, 3_600_000),
   },
-  TLS: { ...TLS_FLAGS, key: text(TLS_FLAGS.key.help, "", "FILE") },
+  TLS: { ...TLS_FLAGS, "discovery-key": formerly("key", DISCOVERY_TLS_FLAGS["discovery-key"]) },
 };
 
 export const SETTING_FLAGS = {
@@ -31,6 +40,7 @@ export const SETTING_FLAGS = {
   ),
 };
 
+/** Leaves out the settings that have their empty default. */
 export function settingsOf({
   label,
   domain,
@@ -59,7 +69,7 @@ export function installedIfReadable(given: ReadonlySet<string>): InstalledServic
 }
 
 /**
- * @param installed Replaces `--server`, and supplies the default of `--cacert`.
+ * @param installed Replaces `--server`, and supplies the default of `--discovery-cacert`.
  * @param isAdmin Uses the admin key of `installed`, unless the user has given a key.
  */
 export function serviceClient(
@@ -68,26 +78,28 @@ export function serviceClient(
   isAdmin = false,
 ): DiscoveryClient {
   const { url = values.server, caFile = "", serverName } = installed?.address() ?? {};
-  const files = { ...values, cacert: values.cacert || caFile };
-  // --key-file is also the former name of --key, and keeps that meaning if the certificate has no other key.
-  const isTlsKey = values.cert !== "" && values.key === "";
-  const key = isTlsKey || values.accessKeyFile === "" ? undefined : readKey(values.accessKeyFile);
+  // --key-file is also a former name of --discovery-key, and keeps that meaning if the certificate has no other key.
+  const isTlsKey = values.discoveryCert !== "" && values.discoveryKey === "";
+  const tls = discoveryTls(isTlsKey ? { ...values, discoveryKey: values.accessKeyFile } : values);
   return new DiscoveryClient(url, {
-    tls: clientTls(isTlsKey ? { ...files, key: values.accessKeyFile } : files),
+    tls: { ...tls, caFile: tls.caFile || caFile },
     serverName,
-    key: key ?? (isAdmin ? installed?.adminKey() : undefined),
+    key:
+      (isTlsKey ? undefined : readKey(values.accessKeyFile)) ?? (isAdmin ? installed?.adminKey() : undefined),
     timeoutMs: values.timeout,
   });
 }
 
-export function readKey(file: string): string {
+/** Reads `--access-key-file`, if it is set. @throws UsageError, or EnvironmentError key_unreadable. */
+export function readKey(file = ""): string | undefined {
+  if (file === "") return undefined;
   const content = String(readFileOf("key", file))
     .replaceAll(/(?<!\S)#.*/g, "")
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];
   if (key !== undefined) return key;
   throw new UsageError(
-    `--access-key-file ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --cert and --key`,
+    `--access-key-file ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --discovery-cert and --discovery-key`,
   );
 }
 

@@ -1,7 +1,7 @@
 /** Handles the signals that stop a server. */
 import type { Logger } from "#lib/log/logger.ts";
 
-const SIGNALS = ["SIGTERM", "SIGINT"] as const;
+export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
 /** A second signal within this time is a duplicate of the first. */
 const DUPLICATE_MS = 500;
@@ -28,7 +28,7 @@ export function stopSignal(
         onRepeat(signal);
       }
     };
-    for (const signal of SIGNALS) process.on(signal, onSignal);
+    for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
   });
 }
 

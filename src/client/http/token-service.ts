@@ -28,7 +28,6 @@ export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" |
   readonly query?: Query | string;
 }
 
-/** Like etcd, a node trusts the system's authorities and presents no certificate. */
 const TIMEOUT_MS = 10_000;
 /** A longer text, such as the error page of a proxy, is cut. */
 const REFUSAL_LENGTH_MAX = 300;

@@ -29,9 +29,9 @@ export interface Flag<T> {
   readonly accumulates?: boolean;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
-  /** An earlier name, which is never shown but still works as a flag and as a variable. */
-  readonly formerName?: string;
-  /** An earlier name whose variable is not read, because that configures another command. */
+  /** Earlier names, newest first. They are never shown, but still work as flags and as variables. */
+  readonly formerNames?: readonly string[];
+  /** Another name whose variable is not read, because that configures another command. */
   readonly alias?: string;
   /** Replaces the command's prefix, for a flag that shares another program's variable. */
   readonly variablePrefix?: string;
@@ -84,7 +84,7 @@ export function variableName(flag: string, prefix: string): string {
 
 /** Returns the variables that set a flag, in order of precedence. */
 export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_PREFIX): string[] {
-  const names = flag.hasNoVariable ? [] : [name, flag.formerName ?? []].flat();
+  const names = flag.hasNoVariable ? [] : [name, ...(flag.formerNames ?? [])];
   return names.map((each) => variableName(each, flag.variablePrefix ?? prefix));
 }
 
@@ -113,7 +113,7 @@ export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
 }
 
 export function formerly<T>(formerName: string, flag: Flag<T>): Flag<T> {
-  return { ...flag, formerName };
+  return { ...flag, formerNames: [formerName, ...(flag.formerNames ?? [])] };
 }
 
 export function text(help: string, fallback = "", placeholder = "TEXT"): Flag<string> {

@@ -112,7 +112,7 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
   const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
   if (flag !== undefined) return [{ name, flag, text }];
   const renamed = Object.entries(flags).find(
-    ([, { formerName, alias }]) => formerName === name || alias === name,
+    ([, { formerNames, alias }]) => formerNames?.includes(name) || alias === name,
   );
   if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
   if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);

@@ -9,7 +9,7 @@ import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
 export const ACCESS_FLAGS = {
-  cacert: etcdctl(text("CA bundle to verify the members' client URLs with (PEM)", "", "FILE")),
+  cacert: etcdctl(text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE")),
   cert: etcdctl(text("client certificate for the member API (PEM)", "", "FILE")),
   key: etcdctl(text("private key for --cert (PEM)", "", "FILE")),
   user: etcdctl(text("user with the root role, if authentication is enabled", "", "NAME[:PASSWORD]")),

@@ -6,6 +6,7 @@ import {
   type FlagValues,
   formerly,
   text,
+  withAlias,
   withChoices,
   withShort,
 } from "#lib/flags/flags.ts";
@@ -16,8 +17,8 @@ import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
 /** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
 export const GLOBAL_FLAGS = {
   endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
-  "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints")),
-  "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
+  "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints", "", "DOMAIN")),
+  "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
   discovery: formerly(
     "discovery-url",
@@ -43,13 +44,17 @@ export const GLOBAL_FLAGS = {
   "dial-timeout": goDuration("timeout for logging in", "2s"),
   "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
   "keepalive-timeout": goDuration("how long to wait for a ping response before disconnecting", "6s"),
-  cacert: text("CA bundle to verify members with, instead of the system's (PEM)"),
-  cert: text("client certificate (PEM)"),
-  key: text("private key for --cert (PEM)"),
+  // These files also serve for --discovery, whose errors name the aliases.
+  cacert: withAlias(
+    "discovery-cacert",
+    text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
+  ),
+  cert: withAlias("discovery-cert", text("client certificate (PEM)", "", "FILE")),
+  key: withAlias("discovery-key", text("private key for --cert (PEM)", "", "FILE")),
   "insecure-transport": boolean("allow plaintext to endpoints without a scheme", true),
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
-  user: text("NAME:PASSWORD, or NAME to prompt for the password"),
-  password: text("password for --user"),
+  user: text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]"),
+  password: text("password for --user", "", "PASSWORD"),
   "auth-jwt-token": text("auth token to send instead of logging in with --user"),
   debug: boolean("no effect; accepted for compatibility with etcdctl"),
 };

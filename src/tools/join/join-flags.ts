@@ -1,6 +1,7 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 import { UsageError } from "#lib/errors.ts";
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
+import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, choice, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
@@ -24,7 +25,7 @@ export const JOIN_FLAGS = {
     "replace-after": REPLACE_AFTER_FLAG,
     "discovery-fallback": choice(
       "action to take if the cluster is full and no member is dead",
-      ["exit", "wait", "proxy"],
+      ["proxy", "exit", "wait"],
       "exit",
     ),
     "join-only": JOIN_ONLY_FLAG,
@@ -34,15 +35,7 @@ export const JOIN_FLAGS = {
   },
   Backups: BACKUP_FLAGS,
   "Member API": ACCESS_FLAGS,
-  "Discovery service": {
-    "discovery-cacert": text(
-      "CA bundle to verify the discovery URL with, instead of the system's (PEM)",
-      "",
-      "FILE",
-    ),
-    "discovery-cert": text("client certificate for the discovery URL (PEM)", "", "FILE"),
-    "discovery-key": text("private key for --discovery-cert (PEM)", "", "FILE"),
-  },
+  "Discovery service": DISCOVERY_TLS_FLAGS,
   Logging: { "log-format": LOG_FORMAT_FLAG },
 };
 
@@ -56,8 +49,7 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
   if (discovery === "" && config.discoverySrv !== "") return { ...config, ...shared };
   if (discovery === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
-  if ((values.discoveryCert === "") !== (values.discoveryKey === ""))
-    throw new UsageError("--discovery-cert and --discovery-key must be set together");
+  discoveryTls(values);
   return { ...config, ...joining, ...shared, logFormat: values.logFormat };
 }
 

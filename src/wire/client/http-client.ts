@@ -263,8 +263,8 @@ const CLOSED = "the connection closed before the response was complete";
 const CANCELED = "the request was canceled";
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
 const maybeCertificate = (): string =>
-  `; it may require a client certificate (${settingName("--cert, --key", "tls.certFile, tls.keyFile")})`;
-const withCaFile = (): string => `CA certificate with ${settingName("--cacert", "tls.caFile")}`;
+  `; it may require a client certificate (${settingName("--discovery-cert, --discovery-key", "tls.certFile, tls.keyFile")})`;
+const withCaFile = (): string => `CA certificate with ${settingName("--discovery-cacert", "tls.caFile")}`;
 const unknownAuthority = (): string =>
   `its certificate is signed by an unknown authority; pass the ${withCaFile()}`;
 

@@ -1,13 +1,14 @@
 /** Mistakes with signed tokens that the commands find before they contact anything. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { quorate } from "../support/command.ts";
+import { quorate, serveHttp } from "../support/command.ts";
 
 const KEY = new TokenKey();
 const SIGNED = `http://127.0.0.1:1/${KEY.token}`;
 const WORDS: Readonly<Record<string, string>> = {
   JOIN_URL: `${SIGNED}#${KEY.reveal()}`,
   BARE_URL: SIGNED,
+  EXISTING: import.meta.dirname,
   OPEN_URL: `http://127.0.0.1:1/${"a".repeat(32)}`,
 };
 
@@ -28,6 +29,7 @@ test.for([
   ["join --discovery OPEN_URL --discovery-fallback wait -- etcd", 2, "wait needs a join URL"],
   ["token resize OPEN_URL 5", 2, "quorate adopt"],
   ["token resize 5 JOIN_URL", 2, "expected a join URL and a number"],
+  ["backup --from backups --discovery JOIN_URL EXISTING", 1, "exists; move it away"],
   ["token delete BARE_URL", 1, "its secret is missing"],
   ["token show JOIN_URL", 2, "missing --access-key-file"],
   ["discover --discovery JOIN_URL", 1, "quorate join"],
@@ -40,4 +42,20 @@ test.for([
 test("quorate recover reads the join URL from ETCD_DISCOVERY, as a member does", async () => {
   const { stderr } = await quorate(["recover"], { env: { ETCD_DISCOVERY: WORDS["BARE_URL"] ?? "" } });
   expect(stderr).toContain("its secret is missing");
+});
+
+test("--timeout ends a shrink whose members do not answer", async () => {
+  const silent = await serveHttp(() => {});
+  onTestFinished(silent.close);
+  const urls = { peerUrls: [silent.url], clientUrls: [silent.url] };
+  const members = ["a", "b"].map((id) => ({ id, name: id, ...urls, isLearner: false }));
+  const facts = { time: Date.now(), size: 2, clusterId: "c", generation: 1, sequence: 1, members };
+  const state = JSON.stringify({ registrations: [], report: KEY.sign({ purpose: "report", ...facts }) });
+  const service = await serveHttp((_request, response) => response.end(state));
+  onTestFinished(service.close);
+  const joinUrl = `${service.url}/${KEY.token}#${KEY.reveal()}`;
+  expect(await quorate(["token", "resize", joinUrl, "1", "--timeout=1s"])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("not finished after 1s"),
+  });
 });

@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
-import { clientTls, TLS_FLAGS } from "#cli/support/client-flags.ts";
+import { TLS_FLAGS } from "#cli/support/client-flags.ts";
 import { UsageError } from "#lib/errors.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 
-test("--cert and --key must be set together", () => {
-  const both = { cacert: "", cert: "c.pem", key: "k.pem" };
-  expect(clientTls(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
-  expect(() => clientTls({ ...both, key: "" })).toThrow(UsageError);
-  expect(() => clientTls({ ...both, cert: "" })).toThrow(UsageError);
+test("--discovery-cert and --discovery-key must be set together", () => {
+  const both = { discoveryCacert: "", discoveryCert: "c.pem", discoveryKey: "k.pem" };
+  expect(discoveryTls(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
+  expect(() => discoveryTls({ ...both, discoveryKey: "" })).toThrow(UsageError);
+  expect(() => discoveryTls({ ...both, discoveryCert: "" })).toThrow(UsageError);
 });
 
 test("an unexpected positional argument is rejected by name", () => {
@@ -16,15 +17,21 @@ test("an unexpected positional argument is rejected by name", () => {
 });
 
 test("the former TLS flags and variables work, except for the server's own certificate", () => {
-  const read = (argv: string[], environment: Record<string, string>): unknown =>
-    parseFlags({ TLS: TLS_FLAGS }, argv, environment).values;
-  const files = { cacert: "a", cert: "c", key: "k" };
+  const read = (argv: string[], environment: Record<string, string>): unknown => {
+    const { values } = parseFlags({ TLS: TLS_FLAGS }, argv, environment);
+    return [values.discoveryCacert, values.discoveryCert, values.discoveryKey];
+  };
   const former = { QUORATE_CA_FILE: "a", QUORATE_CERT_FILE: "c", QUORATE_KEY_FILE: "k" };
-  expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual(files);
-  expect(read([], former)).toEqual({ cacert: "a", cert: "", key: "" });
-  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "y" })).toEqual({
-    cacert: "a",
-    cert: "x",
-    key: "y",
-  });
+  expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual([
+    "a",
+    "c",
+    "k",
+  ]);
+  expect(read(["--cacert=a", "--cert=c", "--key=k"], {})).toEqual(["a", "c", "k"]);
+  expect(read([], former)).toEqual(["a", "", ""]);
+  expect(read([], { ...former, QUORATE_CACERT: "w", QUORATE_CERT: "x", QUORATE_KEY: "y" })).toEqual([
+    "w",
+    "x",
+    "y",
+  ]);
 });

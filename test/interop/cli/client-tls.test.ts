@@ -43,11 +43,11 @@ test("new and discover work with mutual TLS, and explain a missing CA or certifi
 
   expect(await quorate(lab, "new", "--server", url)).toEqual({
     code: 1,
-    output: `quorate: cannot reach ${url}: its certificate is signed by an unknown authority; pass the CA certificate with --cacert`,
+    output: `quorate: cannot reach ${url}: its certificate is signed by an unknown authority; pass the CA certificate with --discovery-cacert`,
   });
   expect(await quorate(lab, "new", "--server", url, ...trusting)).toEqual({
     code: 1,
-    output: `quorate: cannot reach ${url}: the connection closed before the response was complete; it may require a client certificate (--cert, --key)`,
+    output: `quorate: cannot reach ${url}: the connection closed before the response was complete; it may require a client certificate (--discovery-cert, --discovery-key)`,
   });
   const misnamed = await start(elsewhere);
   expect(await quorate(lab, "new", "--server", misnamed, ...trusting)).toEqual({

@@ -135,7 +135,7 @@ describe("quorate new fails with one line", () => {
   test.each([
     [["--server", "discovery.example.com"], "expected a URL such as https://discovery.example.com"],
     [["--size", "0"], "expected a whole number from 1 to 1000"],
-    [["--cert-file", "x.pem"], "--cert and --key must be set together"],
+    [["--cert-file", "x.pem"], "--discovery-cert and --discovery-key must be set together"],
   ])("on the bad usage %j", async (args, message) => {
     const { code, stderr } = await quorate(["new", ...args]);
     expect(code).toBe(2);

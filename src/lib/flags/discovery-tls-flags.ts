@@ -1,0 +1,19 @@
+/** The TLS files for a discovery service, which have etcd's names in every command. Pure. */
+import { UsageError } from "../errors.ts";
+import { type FlagValues, text } from "./flags.ts";
+
+export const DISCOVERY_TLS_FLAGS = {
+  "discovery-cacert": text("CA bundle to verify the service with, instead of the system's (PEM)", "", "FILE"),
+  "discovery-cert": text("client certificate, for a service with --client-cert-auth (PEM)", "", "FILE"),
+  "discovery-key": text("private key for --discovery-cert (PEM)", "", "FILE"),
+};
+
+export type DiscoveryTlsValues = FlagValues<typeof DISCOVERY_TLS_FLAGS>;
+
+/** @returns the paths, each empty if it is not set. @throws UsageError if only one of certificate and key is set. */
+export function discoveryTls(values: DiscoveryTlsValues): Record<"caFile" | "certFile" | "keyFile", string> {
+  const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
+  if ((certFile === "") !== (keyFile === ""))
+    throw new UsageError("--discovery-cert and --discovery-key must be set together");
+  return { caFile, certFile, keyFile };
+}
