@@ -16,7 +16,8 @@ import type { Listener } from "#wire/server/listener.ts";
 import { acceptingDomain } from "./accepting-domain.ts";
 import { LazyUi } from "./api/ui/lazy-ui.ts";
 import { V2Api } from "./api/v2/api.ts";
-import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "./api/v3/api.ts";
+import { createV3Api, type V3Api } from "./api/v3/api.ts";
+import { GRPC_OVERHEAD_BYTES } from "./api/v3/context.ts";
 import { Gateway } from "./api/v3/gateway/gateway.ts";
 import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
@@ -198,16 +199,11 @@ class MemberLifecycle {
   #openV3(node: RunningNode, tokens: AuthTokens, registry: Registry): V3Api {
     const { v3, clientTls, maxRequestBytes, metrics } = this.#config;
     this.#v3Api = createV3Api({
+      ...v3,
       ports: node.v3,
       tokens,
       clientCertAuth: clientTls.clientCertAuth,
-      bcryptCost: v3.bcryptCost,
-      maxTxnOps: v3.maxTxnOps,
       maxRequestBytes,
-      watchProgressMs: v3.watchProgressMs,
-      quotaBytes: v3.quotaBytes,
-      stopsOnDefragment: v3.stopGrpcOnDefrag,
-      slowCallMs: v3.slowCallMs,
       isExtensive: metrics === "extensive",
       registry,
       logger: this.#log.logger,
@@ -397,8 +393,8 @@ class MemberLifecycle {
     this.#grpc = undefined;
     this.#v3Api = undefined;
     const drained = grpc?.close(CLIENTS_DEADLINE_MS);
-    await v3Api?.close();
-    await this.#api?.close();
+    v3Api?.close();
+    this.#api?.close();
     await Promise.all([closed, drained]);
   }
 

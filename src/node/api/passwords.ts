@@ -8,6 +8,7 @@ import { LRUCache } from "lru-cache";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import { ApiError } from "../replica/api-error.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
 /** The limit on queued hash operations. Beyond it, only a client without any may add one. */
@@ -16,15 +17,7 @@ const WAITING_MAX = 128;
 const REMEMBERED_MAX = 1000;
 const REMEMBERED_MS = 10 * 60 * 1000;
 
-/** Creates the errors of the API that uses the passwords. */
-export interface PasswordRefusals {
-  /** The queue is full. */
-  readonly tooMany: () => Error;
-  /** `close` was called. */
-  readonly stopped: () => Error;
-  /** The bcrypt addon is missing. */
-  readonly noBcrypt: (message: string) => Error;
-}
+const stopped = (): ApiError => new ApiError("stopped", "etcdserver: server stopped");
 
 /** The process's waiting hashes, by client. They run one at a time, because the log's writes share the thread pool. */
 const queues = new Map<object, (() => Promise<void>)[]>();
@@ -38,21 +31,20 @@ async function runQueues(): Promise<void> {
   }
 }
 
-/** Promises may reject with the errors of `PasswordRefusals`. */
+/** Promises may reject with ApiError tooManyRequests, stopped or noBcrypt. */
 export class Passwords {
   readonly #cost: number;
-  readonly #refusals: PasswordRefusals;
   readonly #key = randomBytes(32);
   readonly #verified = new LRUCache<string, true>({ max: REMEMBERED_MAX, ttl: REMEMBERED_MS });
   readonly #waiting = new Set<(error: Error) => void>();
   #isClosed = false;
 
   /** @param cost The bcrypt cost of new hashes, from 4 to 31. Each step doubles the work. */
-  constructor(cost: number, refusals: PasswordRefusals) {
+  constructor(cost: number) {
     this.#cost = cost;
-    this.#refusals = refusals;
   }
 
+  /** Answers at once for a cached password. @param lane Identifies the client whose turn the check takes. */
   matches(password: string, hash: string, lane: Lane = ownLane): boolean | Promise<boolean> {
     const digest = createHmac("sha256", this.#key)
       .update(`${hash}\n`)
@@ -70,16 +62,16 @@ export class Passwords {
     return this.#enqueue(ownLane, () => hashPasswordAsync(password, this.#cost));
   }
 
-  close(): Promise<void> {
+  /** Rejects the waiting operations and all later ones. */
+  close(): void {
     this.#isClosed = true;
-    for (const reject of this.#waiting) reject(this.#refusals.stopped());
-    return Promise.resolve();
+    for (const reject of this.#waiting) reject(stopped());
   }
 
   #enqueue<T>({ client }: Lane, work: () => Promise<T>): Promise<T> {
-    if (this.#isClosed) return Promise.reject(this.#refusals.stopped());
+    if (this.#isClosed) return Promise.reject(stopped());
     if (this.#waiting.size >= WAITING_MAX && queues.has(client))
-      return Promise.reject(this.#refusals.tooMany());
+      return Promise.reject(new ApiError("tooManyRequests", "etcdserver: too many requests"));
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);
       const isIdle = queues.size === 0;
@@ -89,7 +81,7 @@ export class Passwords {
         try {
           if (!this.#isClosed) resolve(await work());
         } catch (error) {
-          reject(error instanceof EnvironmentError ? this.#refusals.noBcrypt(error.message) : error);
+          reject(error instanceof EnvironmentError ? new ApiError("noBcrypt", error.message) : error);
         }
         this.#waiting.delete(reject);
       });

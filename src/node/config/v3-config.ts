@@ -10,7 +10,7 @@ const BATCH_INTERVAL_DEFAULT_MS = 100;
 const BATCH_LIMIT_DEFAULT = 10_000;
 const COMPACTION_BATCH_DEFAULT = 1_000;
 const COMPACTION_SLEEP_DEFAULT_MS = 10;
-export const SLOW_CALL_DEFAULT_MS = 300;
+const SLOW_CALL_DEFAULT_MS = 300;
 const HOUR_MS = 3_600_000;
 
 /** How much history automatic compaction keeps: a period or a number of revisions. */

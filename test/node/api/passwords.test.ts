@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { Passwords } from "#node/api/passwords.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
-import { openPasswords, REFUSALS } from "./support/passwords.ts";
+import { openPasswords } from "./support/passwords.ts";
 
 /** The hash of `b`, made by etcd 3.4.23. */
 const ETCD_HASH = "$2a$10$vWPZaSOttoZ6SvS5.FCqTeFuIZstNPDHC/0BrligU5Sn2N5lP1jn.";
@@ -40,11 +40,10 @@ test("password hashes use the configured bcrypt cost", async () => {
 });
 
 test("password checks are rejected when the queue is full, and queued checks fail on close", async () => {
-  const passwords = new Passwords(DEFAULT_COST, REFUSALS);
+  const passwords = new Passwords(DEFAULT_COST);
   const all = Array.from({ length: 200 }, async (_, at) => passwords.matches(`guess ${at}`, ETCD_HASH));
-  const closed = passwords.close();
+  passwords.close();
   const results = await Promise.allSettled(all);
-  await closed;
   const reasons = results.map((result) =>
     result.status === "rejected" ? (result.reason as Error).message : "",
   );
@@ -54,7 +53,7 @@ test("password checks are rejected when the queue is full, and queued checks fai
 });
 
 test("a client that fills the queue with guesses delays another client's login by one check", async () => {
-  const passwords = new Passwords(DEFAULT_COST, REFUSALS);
+  const passwords = new Passwords(DEFAULT_COST);
   const guesser = new Lane("192.0.2.1");
   let checked = 0;
   const guesses = Array.from({ length: 128 }, async (_, at) => {
@@ -63,5 +62,6 @@ test("a client that fills the queue with guesses delays another client's login b
   });
   expect(await passwords.matches("b", ETCD_HASH, new Lane("192.0.2.2"))).toBe(true);
   expect(checked).toBe(1);
-  await Promise.allSettled([...guesses, passwords.close()]);
+  passwords.close();
+  await Promise.allSettled(guesses);
 });

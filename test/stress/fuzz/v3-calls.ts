@@ -77,7 +77,8 @@ async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<vo
     maxRequestBytes: 1_572_864,
     watchProgressMs: 600_000,
     quotaBytes: Number.POSITIVE_INFINITY,
-    stopsOnDefragment: false,
+    stopGrpcOnDefrag: false,
+    slowCallMs: 300,
     isExtensive: false,
     registry: new Registry(),
     logger: createLogger("error", (line) => findings.push(line)),
@@ -96,7 +97,7 @@ async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<vo
     if (random.chance(100)) await disarmAlarms(node);
   }
   for (const call of open) call.cancel();
-  await api.close();
+  api.close();
   deepStrictEqual(findings, []);
 }
 

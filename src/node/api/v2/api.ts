@@ -10,7 +10,6 @@ import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { metricsText } from "#lib/metrics.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
-import { ApiError } from "#node/replica/api-error.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
@@ -49,7 +48,7 @@ import {
   whenClosed,
   whenRoom,
 } from "../http/send.ts";
-import { type PasswordRefusals, Passwords } from "../passwords.ts";
+import { Passwords } from "../passwords.ts";
 import type { LazyUi } from "../ui/lazy-ui.ts";
 import { UI_PREFIX } from "../ui/ui-prefix.ts";
 import type { Gateway } from "../v3/gateway/gateway.ts";
@@ -87,12 +86,6 @@ export interface V2ApiOptions {
   readonly logger: Logger;
 }
 
-const PASSWORD_REFUSALS: PasswordRefusals = {
-  tooMany: () => new ApiError("tooManyRequests", "etcdserver: too many requests"),
-  stopped: () => new ApiError("stopped", "etcdserver: server stopped"),
-  noBcrypt: (message) => new ApiError("noBcrypt", message),
-};
-
 /** Pairs of path and handler. A path that ends in `/*` also matches everything below it. */
 type Routes = readonly (readonly [path: string, handler: Handler])[];
 
@@ -102,7 +95,7 @@ export class V2Api {
   readonly #logger: Logger;
   readonly #access: HostAndOriginPolicy;
   readonly #warnOfHost = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
-  readonly #passwords = new Passwords(DEFAULT_COST, PASSWORD_REFUSALS);
+  readonly #passwords = new Passwords(DEFAULT_COST);
   readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
   readonly #clientRouter: RegExpRouter<Handler>;
@@ -185,12 +178,12 @@ export class V2Api {
   });
 
   /** Ends all watches and pending password checks. Other requests continue. */
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
     // Clients mistake a watch that ends cleanly for an empty event. Like etcd, break the connection instead.
     for (const outgoing of this.#streams) outgoing.destroy();
     this.#ui?.close();
-    await this.#passwords.close();
+    this.#passwords.close();
   }
 
   #routeClient(

@@ -5,27 +5,17 @@
  */
 
 import { rawOfText } from "#lib/bytes/raw-text.ts";
-import { type Lane } from "#lib/limits/scheduler.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
 import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
-import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";
-import type {
-  AuthenticateRequest,
-  AuthenticateResponse,
-  AuthRoleGetRequest,
-  AuthRoleGetResponse,
-  AuthStatusResponse,
-  AuthUserAddRequest,
-  AuthUserAddResponse,
-  AuthUserChangePasswordRequest,
-  AuthUserChangePasswordResponse,
-} from "#wire/proto/gen/rpc.ts";
+import { Auth } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Passwords } from "../passwords.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
+import { asRpc } from "./as-rpc.ts";
 import type { V3Context } from "./context.ts";
+import type { MethodTable, ServerMethod } from "./method-table.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
@@ -33,24 +23,13 @@ const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length ex
 
 const ALL_KEYS = newPermission({ permType: PermissionType.readwrite, rangeEnd: Uint8Array.of(0) });
 
-export interface AuthOptions extends V3Context {
-  readonly passwords: Passwords;
-  readonly tokens: AuthTokens;
-}
+export function addAuthService(table: MethodTable, context: V3Context): void {
+  const { node, proposer, authenticator, timers, tokens } = context;
 
-/** Response headers contain at most the revision. The method table fills in the rest. */
-export class Auth {
-  readonly #options: AuthOptions;
-
-  constructor(options: AuthOptions) {
-    this.#options = options;
-  }
-
-  async authenticate({ name, password }: AuthenticateRequest, { lane }: Call): Promise<AuthenticateResponse> {
-    const { node, timers, tokens } = this.#options;
+  table.unary(table.withHeader(Auth.Authenticate), async ({ name, password }, { lane }) => {
     await node.linearize();
     for (;;) {
-      const revision = await this.#checkPassword(name, password, lane);
+      const revision = await checkPassword(context, name, password, lane);
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
       const response = await timers.request("authenticate", () => node.propose("authenticate", request));
@@ -60,65 +39,79 @@ export class Auth {
         ? response
         : { ...response, token: await tokens.jwt.sign(name, revision) };
     }
-  }
+  });
 
-  async status(call: Call): Promise<AuthStatusResponse> {
-    const { node, proposer, rootOnly } = this.#options;
+  table.unary(table.withHeader(Auth.AuthStatus), async (_request, call) => {
     const isPublic = isAtLeast(node.serverVersion, "3.7");
     if (!isPublic && canBeProposed("authStatus", node.clusterVersion))
       return proposer.propose("authStatus", {}, call);
     // An AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
-    await (isPublic ? rootOnly.checkToken(call) : rootOnly.check(call));
+    // The public status needs no credentials, but rejects wrong ones.
+    await (isPublic ? authenticator.callerOf(call) : authenticator.requireRoot(call));
     const { isEnabled, revision } = node.machine.auth;
     return { header: undefined, enabled: isEnabled, authRevision: revision };
-  }
+  });
 
-  /** Since etcd 3.6, the root role shows the access that it gives, instead of the permissions granted to it. */
-  async getRole(request: AuthRoleGetRequest, call: Call): Promise<AuthRoleGetResponse> {
-    const { node, proposer } = this.#options;
+  table.unary(table.withHeader(Auth.UserAdd), async (request, call) => {
+    const fields = request.options?.noPassword === true ? {} : await hashedFields(context, request.password);
+    return proposer.propose("authUserAdd", { ...request, ...fields }, call);
+  });
+
+  table.unary(table.withHeader(Auth.UserChangePassword), async (request, call) => {
+    const fields = request.password === "" ? {} : await hashedFields(context, request.password);
+    return proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
+  });
+
+  table.unary(table.withHeader(Auth.RoleGet), async (request, call) => {
     const response = await proposer.propose("authRoleGet", request, call);
-    return request.role === "root" && isAtLeast(node.serverVersion, "3.6")
-      ? { ...response, perm: [ALL_KEYS] }
-      : response;
-  }
+    // Since etcd 3.6, the root role shows the access that it gives, instead of the permissions granted to it.
+    const showsAll = request.role === "root" && isAtLeast(node.serverVersion, "3.6");
+    return showsAll ? { ...response, perm: [ALL_KEYS] } : response;
+  });
 
-  async addUser(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
-    const noPassword = request.options?.noPassword ?? false;
-    const fields = noPassword ? {} : await this.#passwordFields(request.password);
-    return this.#options.proposer.propose("authUserAdd", { ...request, ...fields }, call);
-  }
+  /** Adds a method whose request is proposed unchanged. */
+  const proposed = <K extends Extract<V3Kind, `auth${string}`>>(
+    method: ServerMethod<V3Requests[K], V3Responses[K]>,
+    kind: K,
+  ): void => table.unary(table.withHeader(method), (request, call) => proposer.propose(kind, request, call));
+  proposed(Auth.AuthEnable, "authEnable");
+  proposed(Auth.AuthDisable, "authDisable");
+  proposed(Auth.UserGet, "authUserGet");
+  proposed(Auth.UserList, "authUserList");
+  proposed(Auth.UserDelete, "authUserDelete");
+  proposed(Auth.UserGrantRole, "authUserGrantRole");
+  proposed(Auth.UserRevokeRole, "authUserRevokeRole");
+  proposed(Auth.RoleAdd, "authRoleAdd");
+  proposed(Auth.RoleList, "authRoleList");
+  proposed(Auth.RoleDelete, "authRoleDelete");
+  proposed(Auth.RoleGrantPermission, "authRoleGrantPermission");
+  proposed(Auth.RoleRevokePermission, "authRoleRevokePermission");
+}
 
-  async changePassword(
-    request: AuthUserChangePasswordRequest,
-    call: Call,
-  ): Promise<AuthUserChangePasswordResponse> {
-    const fields = request.password === "" ? {} : await this.#passwordFields(request.password);
-    return this.#options.proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
+/** @returns The auth revision at the time of the check. @throws RpcError authNotEnabled, authFailed, noPasswordUser */
+async function checkPassword(
+  { node, passwords, logger }: V3Context,
+  name: string,
+  password: string,
+  lane: Lane,
+): Promise<number> {
+  try {
+    const { hash, revision } = node.machine.auth.passwordHash(name);
+    if (!(await asRpc(Promise.resolve(passwords.matches(password, hash, lane))))) throw RPC_ERRORS.authFailed;
+    return revision;
+  } catch (error) {
+    if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)
+      logger.warn("invalid authentication was requested", { user: name, error });
+    throw error;
   }
+}
 
-  /**
-   * @returns The auth revision at the time of the check. @throws RpcError authNotEnabled, authFailed, noPasswordUser
-   */
-  async #checkPassword(name: string, password: string, lane: Lane): Promise<number> {
-    const { node, passwords, logger } = this.#options;
-    try {
-      const { hash, revision } = node.machine.auth.passwordHash(name);
-      if (!(await passwords.matches(password, hash, lane))) throw RPC_ERRORS.authFailed;
-      return revision;
-    } catch (error) {
-      if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)
-        logger.warn("invalid authentication was requested", { user: name, error });
-      throw error;
-    }
-  }
-
-  async #passwordFields(
-    password: string,
-  ): Promise<{ readonly password: string; readonly hashedPassword: string }> {
-    const { node, passwords } = this.#options;
-    if (rawOfText(password).length > PASSWORD_BYTES_MAX) throw PASSWORD_TOO_LONG;
-    const hash = await passwords.hash(password);
-    return passwordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
-  }
+async function hashedFields(
+  { node, passwords }: V3Context,
+  password: string,
+): Promise<ReturnType<typeof passwordFields>> {
+  if (rawOfText(password).length > PASSWORD_BYTES_MAX) throw PASSWORD_TOO_LONG;
+  const hash = await asRpc(passwords.hash(password));
+  return passwordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
 }

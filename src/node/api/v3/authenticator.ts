@@ -1,6 +1,7 @@
 /**
- * Identifies the caller by the token in the metadata, or else by the verified client certificate. Source: etcd
- * `server/auth/store.go` (AuthInfoFromCtx, AuthInfoFromTLS), `server/auth/simple_token.go`.
+ * Identifies the caller by the token in the metadata, or else by the verified client certificate. It also authorizes the
+ * operations that do not pass through the log. Source: etcd `server/auth/store.go` (AuthInfoFromCtx, AuthInfoFromTLS),
+ * `server/auth/simple_token.go`.
  */
 
 import type { Logger } from "#lib/log/logger.ts";
@@ -14,6 +15,7 @@ import type { V3NodePort } from "./node-port.ts";
 
 const BEARER = "Bearer ";
 
+/** Returns the auth token that the client sent, unchecked. */
 export function tokenOf(call: Call): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
 }
@@ -48,6 +50,26 @@ export class Authenticator {
     if (!clientCertAuth || name === undefined || call.metadata("grpcgateway-accept") !== undefined)
       return NOBODY;
     return auth.callerNamed(name);
+  }
+
+  /** Passes if auth is disabled. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
+  async requireRoot(call: Call): Promise<void> {
+    const { node } = this.#options;
+    if (!node.machine.auth.isEnabled) return;
+    const caller = await this.callerOf(call);
+    node.machine.auth.checkAdmin(caller);
+  }
+
+  /** Passes if auth is disabled. @throws RpcError userEmpty, invalidAuthToken */
+  async requireUser(call: Call): Promise<Caller> {
+    const caller = await this.callerOf(call);
+    this.#options.node.machine.auth.checkUser(caller);
+    return caller;
+  }
+
+  /** etcd 3.6 shows its status, members and alarms only to users. */
+  async requireUserSince36(call: Call): Promise<void> {
+    if (isAtLeast(this.#options.node.serverVersion, "3.6")) await this.requireUser(call);
   }
 
   #callerOfToken(given: string): Caller | Promise<Caller> {

@@ -1,19 +1,49 @@
-/** The parts that the v3 services share. `createV3Api` creates them once. */
+/** The settings and parts that the v3 services share. `createV3Api` creates them once. */
+import type { Registry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
+import type { V3Config } from "#node/config/v3-config.ts";
+import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
+import type { Passwords } from "../passwords.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
-import type { RootOnly } from "./root-only.ts";
 
-export interface V3Context extends V3Ports {
+/** The gRPC message limit exceeds `--max-request-bytes` by this much (etcd `grpcOverheadBytes`). */
+export const GRPC_OVERHEAD_BYTES = 512 * 1024;
+
+type Setting =
+  | "bcryptCost"
+  | "maxTxnOps"
+  | "watchProgressMs"
+  | "quotaBytes"
+  | "stopGrpcOnDefrag"
+  | "slowCallMs";
+
+export interface V3ApiOptions extends Pick<V3Config, Setting> {
+  readonly ports: V3Ports;
+  readonly tokens: AuthTokens;
+  /** `--client-cert-auth`: a client without a token is identified by its certificate. */
+  readonly clientCertAuth: boolean;
+  /** `--max-request-bytes`. */
+  readonly maxRequestBytes: number;
+  /** Replaces the default limit on the memory of all watches. */
+  readonly watchBytesMax?: number;
+  /** `--metrics extensive`. */
+  readonly isExtensive: boolean;
+  readonly registry: Registry;
+  readonly logger: Logger;
+}
+
+export interface V3Context extends Omit<V3ApiOptions, "ports">, V3Ports {
   readonly authenticator: Authenticator;
   readonly proposer: Proposer;
-  readonly rootOnly: RootOnly;
+  readonly passwords: Passwords;
   readonly headers: ResponseHeaders;
   readonly streams: OpenStreams;
   readonly timers: RequestTimers;
-  readonly logger: Logger;
+  /** The open watch streams, the estimated memory of their watches, and all events sent. Each stream updates it. */
+  readonly watchUsage: { streams: number; bytes: number; events: number };
 }

@@ -8,7 +8,6 @@ import type { Histogram, Registry } from "prom-client";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Metrics, type Sample } from "#lib/metrics.ts";
-import { SLOW_CALL_DEFAULT_MS } from "#node/config/v3-config.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MethodType } from "#wire/grpc/service.ts";
 import { goCodeName } from "#wire/proto/go-error-text.ts";
@@ -23,7 +22,7 @@ const CODES = Object.values(Code);
 const LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
 export interface GrpcMetrics extends ClientRequests {
-  /** Creates the counters of one method. */
+  /** Returns the counters of one method, which all its callers share. */
   readonly ofMethod: (path: string, type: MethodType) => MethodMetrics;
 }
 
@@ -42,7 +41,7 @@ export function createGrpcMetrics(
   registry: Registry,
   isExtensive: boolean,
   logger: Logger,
-  slowCallMs = SLOW_CALL_DEFAULT_MS,
+  slowCallMs: number,
 ): GrpcMetrics {
   const metrics = new Metrics(registry);
   const methods: Counts[] = [];
@@ -50,16 +49,19 @@ export function createGrpcMetrics(
   registerCalls(metrics, methods);
   registerBytes(metrics, bytes);
   const durations = isExtensive ? durationHistogram(metrics) : undefined;
+  const byPath = new Map<string, MethodMetrics>();
   return {
     countRequest: requestCounter(metrics),
     ofMethod(path, type) {
+      const known = byPath.get(path);
+      if (known !== undefined) return known;
       const [service = "", method = ""] = path.slice(1).split("/");
       const labels = [method, service, type];
       const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
       methods.push(counts);
       const duration = durations?.labels(...labels);
       const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-      return {
+      const created: MethodMetrics = {
         started() {
           counts.started += 1;
         },
@@ -82,6 +84,8 @@ export function createGrpcMetrics(
             });
         },
       };
+      byPath.set(path, created);
+      return created;
     },
   };
 }

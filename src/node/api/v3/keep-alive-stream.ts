@@ -3,25 +3,19 @@
  * leadership check covers many of them. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
 
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { needsLeader } from "./call-checks.ts";
+import type { V3Context } from "./context.ts";
 import type { OpenStream } from "./open-streams.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
 
 /** The stream is paused while this many requests are unanswered. */
 const WAITING_MAX = 256;
 
-export interface KeepAliveOptions {
-  readonly headers: ResponseHeaders;
-  readonly logger: Logger;
-  /** Resolves to the new TTL in seconds, or rejects with an RpcError. */
-  readonly renew: (lease: bigint) => Promise<number>;
-  readonly onClose: (stream: KeepAliveStream) => void;
-}
-
+/** Resolves to the new TTL in seconds, or rejects with an RpcError. */
+type Renew = (lease: bigint) => Promise<number>;
 type Outcome = LeaseKeepAliveResponse | RpcError;
 
 interface PendingRenewal {
@@ -30,7 +24,8 @@ interface PendingRenewal {
 
 export class KeepAliveStream implements OpenStream {
   readonly #stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly #options: KeepAliveOptions;
+  readonly #context: V3Context;
+  readonly #renewLease: Renew;
   readonly #waiting: PendingRenewal[] = [];
   #isReading = true;
   #hasEnded = false;
@@ -38,14 +33,17 @@ export class KeepAliveStream implements OpenStream {
 
   constructor(
     stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
-    options: KeepAliveOptions,
+    context: V3Context,
+    renew: Renew,
   ) {
     this.#stream = stream;
-    this.#options = options;
+    this.#context = context;
+    this.#renewLease = renew;
   }
 
   /** Starts serving. The client may already have disconnected. */
   start(): void {
+    this.#context.streams.add(this, needsLeader(this.#stream.call));
     this.#stream.onMessage(({ id }) => this.#renew(id));
     this.#stream.onEnd(() => {
       this.#hasEnded = true;
@@ -65,7 +63,7 @@ export class KeepAliveStream implements OpenStream {
   }
 
   #renew(id: bigint): void {
-    const { headers, renew, logger } = this.#options;
+    const { headers, logger } = this.#context;
     // Take the revision now, because the lease may be revoked at a later revision before the response is sent.
     const header = headers.filled();
     const renewal: PendingRenewal = { outcome: undefined };
@@ -74,7 +72,7 @@ export class KeepAliveStream implements OpenStream {
       this.#flush();
     };
     this.#waiting.push(renewal);
-    renew(id).then(
+    this.#renewLease(id).then(
       (ttl) => settle({ header, id, ttl }),
       (error: unknown) => {
         settle(
@@ -89,15 +87,11 @@ export class KeepAliveStream implements OpenStream {
 
   /** Sends the finished responses at the front of the queue. */
   #flush(): void {
-    for (
-      let first = this.#waiting[0];
-      first?.outcome !== undefined && !this.#isClosed;
-      first = this.#waiting[0]
-    ) {
-      if (!this.#isReading) break;
+    while (this.#isReading && this.#waiting[0]?.outcome !== undefined) {
+      const { outcome } = this.#waiting[0];
       this.#waiting.shift();
-      if (first.outcome instanceof RpcError) this.fail(first.outcome);
-      else this.#isReading = this.#stream.write(first.outcome);
+      if (outcome instanceof RpcError) this.fail(outcome);
+      else this.#isReading = this.#stream.write(outcome);
     }
     if (this.#isClosed) return;
     if (this.#hasEnded && this.#waiting.length === 0) {
@@ -115,6 +109,6 @@ export class KeepAliveStream implements OpenStream {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#waiting.length = 0;
-    this.#options.onClose(this);
+    this.#context.streams.delete(this);
   }
 }

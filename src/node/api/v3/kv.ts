@@ -24,14 +24,13 @@ import type { Call } from "#wire/grpc/service.ts";
 import { whenRoom } from "#wire/grpc/when-room.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import {
-  type CompactionRequest,
-  type CompactionResponse,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
   encodeDeleteRangeResponse,
   encodePutResponse,
   encodeRangeResponse,
   encodeTxnResponse,
+  KV,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
@@ -44,71 +43,79 @@ import {
 import { keyRangeOf } from "#wire/proto/key-range.ts";
 import type { Message, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import type { V3Context } from "./context.ts";
 import { Hold, REPLACED } from "./hold.ts";
 import { addUnread, deletionPieces, isShortTxn, putPieces, txnPieces } from "./kv-responses.ts";
 import { longRange } from "./long-range.ts";
-import type { DatabasePort, V3NodePort } from "./node-port.ts";
-import type { Proposer } from "./proposer.ts";
-import type { RequestTimers } from "./request-timers.ts";
-import type { ResponseHeaders } from "./response-headers.ts";
+import type { MethodTable } from "./method-table.ts";
+import type { V3NodePort } from "./node-port.ts";
 
 type Answer = Message | Promise<Message>;
 
-export interface KvOptions extends V3Context {
-  /** `--max-txn-ops`. */
-  readonly maxTxnOps: number;
-}
-
-/** Methods whose response may be long encode it themselves. For the others, the method table completes the header. */
+/** Methods whose response may be long encode it themselves. Locks and elections also call them. */
 export class Kv {
+  readonly #context: V3Context;
   readonly #node: V3NodePort;
-  readonly #database: DatabasePort;
-  readonly #authenticator: Authenticator;
-  readonly #proposer: Proposer;
-  readonly #timers: RequestTimers;
-  readonly #maxTxnOps: number;
-  readonly #headers: ResponseHeaders;
   readonly #isStrict = (): boolean => isAtLeast(this.#node.serverVersion, "3.6");
 
-  constructor({ node, database, authenticator, proposer, timers, headers, maxTxnOps }: KvOptions) {
-    this.#headers = headers;
-    this.#node = node;
-    this.#database = database;
-    this.#authenticator = authenticator;
-    this.#proposer = proposer;
-    this.#timers = timers;
-    this.#maxTxnOps = maxTxnOps;
+  constructor(context: V3Context) {
+    this.#context = context;
+    this.#node = context.node;
+  }
+
+  addTo(table: MethodTable): void {
+    const { proposer, database, maxTxnOps } = this.#context;
+    table.unary(KV.Range, (request, call) => this.range(request, call), {
+      isForLearners: ({ serializable }) => serializable,
+      // A range reserves its memory after it has waited for the leader.
+      estimate: () => 0,
+    });
+    table.unary(
+      { ...KV.Txn, decodeRequest: (bytes) => decodeBoundedTxn(bytes, maxTxnOps) },
+      (request, call) => this.txn(request, call),
+      { estimate: (requestTxn) => this.#estimate({ requestTxn }) },
+    );
+    table.unary(table.withHeader(KV.Put), (request, call) => this.#put(request, call), {
+      estimate: (put) => (put.prevKv || put.ignoreValue ? this.#estimate({ requestPut: put }) : 0),
+    });
+    table.unary(KV.DeleteRange, (request, call) => this.deleteRange(request, call), {
+      estimate: (requestDeleteRange) => this.#estimate({ requestDeleteRange }),
+    });
+    table.unary(table.withHeader(KV.Compact), async (request, call) => {
+      await proposer.propose("compaction", request, call);
+      if (request.physical) await database.waitCompacted(request.revision);
+      // The header reports the revision after the compaction has finished.
+      return { header: undefined };
+    });
   }
 
   range(request: RangeRequest, call: Call): Answer {
     checkRangeRequest(request, this.#isStrict);
-    const read = (): Answer => this.#timers.range(() => this.#readRange(request, call));
-    return this.#timers.request("range", () =>
+    const read = (): Answer => this.#context.timers.range(() => this.#readRange(request, call));
+    return this.#context.timers.request("range", () =>
       request.serializable ? read() : this.#node.linearize().then(read),
     );
   }
 
   /** The bytes to reserve before a request runs. A request that is too large is refused, which needs none. */
-  estimate(op: Partial<RequestOp>): number {
+  #estimate(op: Partial<RequestOp>): number {
     const bytes = this.#bytesOf(op);
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
   }
 
   /** @returns the encoded response if it has a previous value. */
-  put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
+  #put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
     checkPutRequest(request);
     const propose = (): Promise<PutResponse> =>
       oneAtATime(call.lane, putMs(this.#node.machine.kv, request), () =>
         call.isCanceled
           ? Promise.reject(call.signal.reason as Error)
-          : this.#proposer.propose("put", request, call),
+          : this.#context.proposer.propose("put", request, call),
       );
     if (!request.prevKv) return propose();
     const respond = (done: OpenWrite<PutResponse>, hold: Hold): Answer => {
-      const header = this.#headers.filled(done.header);
+      const header = this.#context.headers.filled(done.header);
       if (done.previous === undefined) return encodePutResponse({ ...done, header });
       return this.#whenRoom(call, hold, { responsePut: done }, putPieces(done, header));
     };
@@ -120,19 +127,15 @@ export class Kv {
     if (this.#bytesOf({ requestDeleteRange: request }) > RESPONSE_BYTES_MAX)
       return this.#refuse(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
     const respond = (done: OpenWrite<DeleteRangeResponse>, hold: Hold): Answer => {
-      const header = this.#headers.filled(done.header);
+      const header = this.#context.headers.filled(done.header);
       if (done.previous === undefined) return encodeDeleteRangeResponse({ ...done, header });
       return this.#whenRoom(call, hold, { responseDeleteRange: done }, deletionPieces(done, header));
     };
-    return this.#write(() => this.#proposer.propose("deleteRange", request, call), respond);
-  }
-
-  decodeTxn(bytes: Uint8Array): TxnRequest {
-    return decodeBoundedTxn(bytes, this.#maxTxnOps);
+    return this.#write(() => this.#context.proposer.propose("deleteRange", request, call), respond);
   }
 
   txn(request: TxnRequest, call: Call): Answer {
-    checkTxn(request, this.#maxTxnOps, this.#isStrict);
+    checkTxn(request, this.#context.maxTxnOps, this.#isStrict);
     const isReadOnly = isReadOnlyTxn(request);
     const estimateMs = (): number => compareMs(this.#node.machine.kv, request, isReadOnly);
     const ms = estimateMs();
@@ -148,21 +151,14 @@ export class Kv {
             if (hasWaited && call.isCanceled) return Promise.reject(call.signal.reason as Error);
             return hasWaited && estimateMs() === Number.POSITIVE_INFINITY
               ? this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
-              : this.#proposer.propose("txn", request, call);
+              : this.#context.proposer.propose("txn", request, call);
           }),
         (done, hold) => this.#txnAnswer(done, call, hold),
       );
     const read = (): Answer => this.#readTxn(request, call);
-    return this.#timers.request("readonlyTxn", () =>
+    return this.#context.timers.request("readonlyTxn", () =>
       isSerializable(request) ? read() : this.#node.linearize().then(read),
     );
-  }
-
-  async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
-    const { header } = await this.#proposer.propose("compaction", request, call);
-    if (request.physical) await this.#database.waitCompacted(request.revision);
-    // Revision 0 makes the header report the revision after the compaction has finished.
-    return { header: header && { ...header, revision: 0 } };
   }
 
   #bytesOf(op: Partial<RequestOp>): number {
@@ -171,18 +167,18 @@ export class Kv {
 
   /** Checks permissions first, because the refusal reveals how large a range is. */
   async #refuse(call: Call, command: V3Command, error: RpcError): Promise<never> {
-    const caller = await this.#authenticator.callerOf(call);
+    const caller = await this.#context.authenticator.callerOf(call);
     checkProposal(this.#node.machine, caller, command);
     throw error;
   }
 
   /** Reads the first step at once, because that costs less than an estimate. Without room, it is read again later. */
   #readRange(request: RangeRequest, call: Call): Answer {
-    return andThen(this.#authenticator.callerOf(call), (caller) => {
+    return andThen(this.#context.authenticator.callerOf(call), (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       const found = machine.kv.openRange(request);
-      const header = this.#headers.filled(found.header);
+      const header = this.#context.headers.filled(found.header);
       const whole = found.rest === undefined ? encodeRangeResponse({ ...found, header }) : undefined;
       const bytes = whole?.length ?? this.#rangeBytes(request, call);
       if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
@@ -218,17 +214,17 @@ export class Kv {
       const answer = new Hold(this.#node).build(call, this.#txnSteps(machine.kv.readTxn(request)));
       return this.#checked(answer, caller, () => this.#readTxn(request, call));
     };
-    return whenRoom(call, size, () => andThen(this.#authenticator.callerOf(call), read), 0);
+    return whenRoom(call, size, () => andThen(this.#context.authenticator.callerOf(call), read), 0);
   }
 
   *#txnSteps(steps: Steps<TxnResponse>): Steps<Message> {
     const done = yield* steps;
-    const header = this.#headers.filled(done.header);
+    const header = this.#context.headers.filled(done.header);
     return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* txnPieces(done, header);
   }
 
   #txnAnswer(done: TxnResponse, call: Call, hold: Hold): Answer {
-    const header = this.#headers.filled(done.header);
+    const header = this.#context.headers.filled(done.header);
     return isShortTxn(done)
       ? encodeTxnResponse({ ...done, header })
       : this.#whenRoom(call, hold, { responseTxn: done }, txnPieces(done, header));

@@ -1,6 +1,8 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
+import { exponentialBuckets, type Histogram } from "prom-client";
 import { rareWork } from "#lib/limits/one-at-a-time.ts";
+import { Metrics } from "#lib/metrics.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import type { Call, ServerStream } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -8,50 +10,57 @@ import {
   AlarmAction,
   type AlarmMember,
   type AlarmRequest,
-  type AlarmResponse,
   AlarmType,
-  type DefragmentResponse,
-  type DowngradeRequest,
-  type DowngradeResponse,
-  type HashKVRequest,
-  type HashKVResponse,
-  type HashResponse,
-  type MoveLeaderRequest,
-  type MoveLeaderResponse,
+  Maintenance,
   newStatusResponse,
   type SnapshotResponse,
   type StatusResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
+import type { MethodTable } from "./method-table.ts";
+import { servePaced } from "./paced-writer.ts";
 import { sendSnapshot } from "./snapshot-stream.ts";
-import type { Durations } from "./v3-metrics.ts";
 
-export interface MaintenanceOptions extends V3Context {
-  /** Infinity if the quota is disabled. */
-  readonly quotaBytes: number;
-  readonly durations: Durations;
-}
+/** The maintenance service of etcd 3.5 and earlier does not translate these errors. */
+const UNTRANSLATED: ReadonlyMap<unknown, RpcError> = new Map([
+  [RPC_ERRORS.userEmpty, RPC_ERRORS.maintenanceUserEmpty],
+  [RPC_ERRORS.permissionDenied, RPC_ERRORS.maintenancePermissionDenied],
+  [RPC_ERRORS.invalidAuthToken, RPC_ERRORS.maintenanceInvalidToken],
+  [RPC_ERRORS.userNotFound, RPC_ERRORS.maintenanceUserNotFound],
+]);
 
-/** Response headers are complete, or absent where etcd omits them. */
-export class Maintenance {
-  readonly #options: MaintenanceOptions;
+/** Also registers the histograms of its durations. Responses have no header where etcd omits it. */
+export function addMaintenanceService(table: MethodTable, context: V3Context): void {
+  const { node, database, downgrades, leadership, authenticator, headers, quotaBytes, logger } = context;
+  const metrics = new Metrics(context.registry, "etcd_");
+  const histogram = (name: string, work: string, first: number, count: number): Histogram =>
+    metrics.histogram(
+      `${name}_duration_seconds`,
+      `The latency distribution of ${work}.`,
+      [],
+      exponentialBuckets(first, 2, count),
+    );
+  const durations = {
+    hash: histogram("mvcc_hash", "storage hash operation", 0.01, 15),
+    hashKv: histogram("mvcc_hash_rev", "storage hash by revision operation", 0.01, 15),
+    defragment: histogram("disk_backend_defrag", "backend defragmentation", 0.1, 13),
+    snapshot: histogram("disk_backend_snapshot", "backend snapshots", 0.01, 17),
+  };
+  const is36 = (): boolean => isAtLeast(node.serverVersion, "3.6");
+  const requireRoot = (call: Call): Promise<void> =>
+    authenticator.requireRoot(call).catch((error: unknown) => {
+      throw is36() ? error : (UNTRANSLATED.get(error) ?? error);
+    });
 
-  constructor(options: MaintenanceOptions) {
-    this.#options = options;
-  }
-
-  async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
-    const { proposer, rootOnly, headers } = this.#options;
+  table.unary(table.withHeader(Maintenance.Alarm), async (request, call) => {
     checkAlarmRequest(request);
-    await rootOnly.checkLoginSince36(call);
-    const { header, alarms } = await proposer.propose("alarm", request, call);
-    return { header: headers.filled(header), alarms };
-  }
+    await authenticator.requireUserSince36(call);
+    return context.proposer.propose("alarm", request, call);
+  });
 
-  async status(call: Call): Promise<StatusResponse> {
-    const { node, downgrades, rootOnly, headers, quotaBytes } = this.#options;
-    await rootOnly.checkLoginSince36(call);
+  const status = async (_request: unknown, call: Call): Promise<StatusResponse> => {
+    await authenticator.requireUserSince36(call);
     const { leader, machine } = node;
     const targetVersion = downgrades.downgradeTarget;
     return newStatusResponse({
@@ -68,79 +77,64 @@ export class Maintenance {
       ],
       dbSizeInUse: machine.backend.sizeInUse,
       isLearner: node.isLearner,
-      ...(this.#hasNewFields && {
+      ...(is36() && {
         storageVersion: storageVersion(node.clusterVersion),
         dbSizeQuota: Number.isFinite(quotaBytes) ? quotaBytes : -1,
         downgradeInfo: { enabled: targetVersion !== "", targetVersion },
       }),
     });
-  }
+  };
+  table.unary(Maintenance.Status, status, { isForLearners: () => true });
 
-  get #hasNewFields(): boolean {
-    return isAtLeast(this.#options.node.serverVersion, "3.6");
-  }
-
-  async defragment(call: Call): Promise<DefragmentResponse> {
-    const { database, rootOnly, durations, logger } = this.#options;
-    await rootOnly.checkForMaintenance(call);
+  table.unary(Maintenance.Defragment, async (_request, call) => {
+    await requireRoot(call);
     logger.info("starting defragment");
     await measured(durations.defragment, () => database.defragment());
     logger.info("finished defragment");
     return { header: undefined };
-  }
+  });
 
-  async hash(call: Call): Promise<HashResponse> {
-    const { database, rootOnly, headers, durations } = this.#options;
-    await rootOnly.checkForMaintenance(call);
+  table.unary(Maintenance.Hash, async (_request, call) => {
+    await requireRoot(call);
     const hash = await rareWork(call, () => measured(durations.hash, () => database.hash(call.signal)));
     return { header: headers.filled(), hash };
-  }
+  });
 
-  async hashKv({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
-    const { database, rootOnly, headers, durations } = this.#options;
-    await rootOnly.checkForMaintenance(call);
-    const hashed = await rareWork(call, () =>
-      measured(durations.hashKv, () => database.hashKv(revision, call.signal)),
+  table.unary(Maintenance.HashKV, async (request, call) => {
+    await requireRoot(call);
+    const { hash, compactRevision, revision, hashRevision } = await rareWork(call, () =>
+      measured(durations.hashKv, () => database.hashKv(request.revision, call.signal)),
     );
-    const { hash, compactRevision, revision: current } = hashed;
-    return {
-      header: headers.at(current),
-      hash,
-      compactRevision,
-      hashRevision: this.#hasNewFields ? hashed.hashRevision : 0,
-    };
-  }
+    return { header: headers.at(revision), hash, compactRevision, hashRevision: is36() ? hashRevision : 0 };
+  });
 
-  snapshot(stream: ServerStream<never, SnapshotResponse>): void {
-    const { node, database, rootOnly, streams, durations, logger } = this.#options;
-    const mayRead = (): Promise<void> => rootOnly.checkForMaintenance(stream.call);
-    const version = this.#hasNewFields ? storageVersion(node.clusterVersion) : "";
-    void measured(durations.snapshot, () =>
-      sendSnapshot({ database, stream, streams, mayRead, version, logger }),
-    );
-  }
+  const snapshot = (_request: unknown, stream: ServerStream<never, SnapshotResponse>): void =>
+    void servePaced(context, stream, async (writer) => {
+      await requireRoot(stream.call);
+      const version = is36() ? storageVersion(node.clusterVersion) : "";
+      await measured(durations.snapshot, () => sendSnapshot(context, writer, version));
+    });
+  table.serverStream(Maintenance.Snapshot, snapshot, true);
 
-  async moveLeader({ targetId }: MoveLeaderRequest, call: Call): Promise<MoveLeaderResponse> {
-    const { node, leadership, rootOnly } = this.#options;
-    await rootOnly.check(call);
+  table.unary(Maintenance.MoveLeader, async ({ targetId }, call) => {
+    await authenticator.requireRoot(call);
     if (!node.isLeader) throw RPC_ERRORS.notLeader;
     await leadership.transferLeadership(targetId, call.signal);
     return { header: undefined };
-  }
+  });
 
-  async downgrade({ action, version }: DowngradeRequest, call: Call): Promise<DowngradeResponse> {
-    const { downgrades, rootOnly, headers } = this.#options;
-    await rootOnly.check(call);
+  table.unary(Maintenance.Downgrade, async ({ action, version }, call) => {
+    await authenticator.requireRoot(call);
     const clusterVersion = await downgrades.downgrade(action, version);
     return { header: headers.filled(), version: clusterVersion };
-  }
+  });
 }
 
 /** Records the duration of `run` if it succeeds. */
-async function measured<T>(observe: (seconds: number) => void, run: () => Promise<T>): Promise<T> {
-  const start = performance.now();
+async function measured<T>(histogram: Histogram, run: () => Promise<T>): Promise<T> {
+  const end = histogram.startTimer();
   const result = await run();
-  observe((performance.now() - start) / 1000);
+  end();
   return result;
 }
 

@@ -8,9 +8,11 @@ import {
   serverStream,
   unary,
 } from "#wire/grpc/service.ts";
-import type { Message } from "#wire/proto/pieces.ts";
+import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import { type Message, Pieces } from "#wire/proto/pieces.ts";
 import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 
 /** The part of a generated method that a server needs. */
 export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pick<
@@ -18,7 +20,9 @@ export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pi
   "path" | "type" | "decodeRequest" | "encodeResponse"
 >;
 
-export interface UnaryOptions<Request> {
+type Answer<Response> = Response | Message | Promise<Response | Message>;
+
+interface UnaryOptions<Request> {
   /** Selects the requests that a learner may serve. */
   readonly isForLearners?: (request: Request) => boolean;
   /** The bytes to reserve before the handler runs. The default is the size of the method's last response. */
@@ -28,27 +32,37 @@ export interface UnaryOptions<Request> {
 export class MethodTable {
   readonly methods: Map<string, Method> = new Map();
   readonly #checks: CallChecks;
+  readonly #headers: ResponseHeaders;
 
-  constructor(checks: CallChecks) {
+  constructor(checks: CallChecks, headers: ResponseHeaders) {
     this.#checks = checks;
+    this.#headers = headers;
   }
 
+  /** Makes a method complete its response header during encoding. In the handler, that would cost a promise per call. */
+  withHeader<Q, R extends { readonly header: ResponseHeader | undefined }>(
+    method: ServerMethod<Q, R>,
+  ): ServerMethod<Q, R> {
+    return {
+      ...method,
+      encodeResponse: (response) =>
+        method.encodeResponse({ ...response, header: this.#headers.filled(response.header) }),
+    };
+  }
+
+  /** @param handler Encodes the response itself if that may be long. */
   unary<Request, Response>(
-    {
-      path,
-      decodeRequest,
-      encodeResponse,
-    }: Omit<ServerMethod<Request, Response>, "encodeResponse"> & {
-      readonly encodeResponse: (response: Response) => Message;
-    },
-    handler: (request: Request, call: Call) => Response | Promise<Response>,
+    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
+    handler: (request: Request, call: Call) => Answer<NoInfer<Response>>,
     { isForLearners, estimate }: UnaryOptions<Request> = {},
   ): void {
-    const checked = (request: Request, call: Call): Response | Promise<Response> => {
+    const encode = (response: Response | Message): Message =>
+      response instanceof Uint8Array || response instanceof Pieces ? response : encodeResponse(response);
+    const checked = (request: Request, call: Call): Answer<Response> => {
       this.#checks.enter(call, "unary", isForLearners?.(request) ?? false);
       return handler(request, call);
     };
-    this.methods.set(path, unary(decodeRequest, encodeResponse, checked, estimate));
+    this.methods.set(path, unary(decodeRequest, encode, checked, estimate));
   }
 
   serverStream<Request, Response>(

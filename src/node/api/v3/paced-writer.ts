@@ -1,55 +1,79 @@
 /** Writes to a stream only as fast as the client reads. */
-import type { ServerStream } from "#wire/grpc/service.ts";
+import type { Call, ServerStream } from "#wire/grpc/service.ts";
+import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { RpcError } from "#wire/proto/rpc-error.ts";
+import { needsLeader } from "./call-checks.ts";
+import type { V3Context } from "./context.ts";
 import type { OpenStream } from "./open-streams.ts";
 
+/** Runs `send`, and then ends the stream with its outcome. Never rejects. */
+export async function servePaced<Response>(
+  { streams, logger }: V3Context,
+  stream: ServerStream<never, Response>,
+  send: (writer: PacedWriter<Response>) => Promise<void>,
+): Promise<void> {
+  const writer = new PacedWriter(stream);
+  streams.add(writer, needsLeader(stream.call));
+  try {
+    await send(writer);
+    if (!writer.isClosed) stream.end();
+  } catch (error) {
+    stream.fail(statusOfError(logger, stream.call.path, error));
+  } finally {
+    streams.delete(writer);
+  }
+}
+
 export class PacedWriter<Response> implements OpenStream {
+  readonly call: Call;
+  /** True after a cancellation, or after `OpenStreams` has ended the stream. */
+  isClosed = false;
+  /** Called when `OpenStreams` ends the stream, which does not cancel the call. */
+  onFail: ((error: RpcError) => void) | undefined;
   readonly #stream: ServerStream<never, Response>;
-  #isClosed = false;
-  #onDrained: (() => void) | undefined = undefined;
+  #wake: (() => void) | undefined;
 
   constructor(stream: ServerStream<never, Response>) {
+    this.call = stream.call;
     this.#stream = stream;
-    stream.onDrain(() => this.#wake());
-    stream.call.onCancel(() => {
-      this.#isClosed = true;
-      this.#wake();
-    });
+    stream.onDrain(() => this.#wake?.());
+    stream.call.onCancel(() => this.#close());
   }
 
-  /** @returns False if the stream has ended. */
+  /** Whether a response of this size may be built now. If not, wait for `drained`. */
+  hasRoom(bytes: number): boolean {
+    return !this.isClosed && this.#stream.checkRoom(bytes);
+  }
+
+  /** Resolves when the next response may follow. @returns False if the stream has ended. */
   async send(response: Response): Promise<boolean> {
-    if (this.#isClosed) return false;
-    if (!this.#stream.write(response)) await this.drained();
-    return !this.#isClosed;
-  }
-
-  get isClosed(): boolean {
-    return this.#isClosed;
+    if (!this.isClosed && !this.#stream.write(response)) await this.drained();
+    return !this.isClosed;
   }
 
   /** Resolves when the client has room again, or the stream has ended. */
   drained(): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#isClosed) resolve();
-      else this.#onDrained = resolve;
+      if (this.isClosed) resolve();
+      else this.#wake = resolve;
     });
   }
 
+  /** Ends the stream without waiting for the client to read. */
   end(last: Response): void {
-    this.#isClosed = true;
+    this.isClosed = true;
     this.#stream.write(last);
     this.#stream.end();
   }
 
   fail(error: RpcError): void {
-    this.#isClosed = true;
     this.#stream.fail(error);
-    this.#wake();
+    this.#close();
+    this.onFail?.(error);
   }
 
-  #wake(): void {
-    this.#onDrained?.();
-    this.#onDrained = undefined;
+  #close(): void {
+    this.isClosed = true;
+    this.#wake?.();
   }
 }

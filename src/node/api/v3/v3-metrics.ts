@@ -4,67 +4,19 @@
  * `server/mvcc/backend/metrics.go`.
  */
 
-import { exponentialBuckets, type Registry } from "prom-client";
 import { Metrics } from "#lib/metrics.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
-import type { DatabasePort, V3NodePort } from "./node-port.ts";
+import type { V3Context } from "./context.ts";
+import type { V3NodePort } from "./node-port.ts";
 
-export interface MetricSources {
-  readonly node: V3NodePort;
-  readonly database: DatabasePort;
-  /** Returns the number of open watch streams. */
-  readonly watchStreams: () => number;
-  /** Returns the number of events sent to clients. */
-  readonly watchEvents: () => number;
-  /** The backend quota, or infinity if it is disabled. */
-  readonly quotaBytes: number;
-}
-
-/** Records the durations of maintenance operations. */
-export interface Durations {
-  readonly hash: (seconds: number) => void;
-  readonly hashKv: (seconds: number) => void;
-  readonly defragment: (seconds: number) => void;
-  readonly snapshot: (seconds: number) => void;
-}
-
-export function registerDurations(registry: Registry): Durations {
-  const histogram = (name: string, help: string, buckets: number[]): ((seconds: number) => void) => {
-    const metric = new Metrics(registry, "etcd_").histogram(name, help, [], buckets);
-    return (seconds) => metric.observe(seconds);
-  };
-  return {
-    hash: histogram(
-      "mvcc_hash_duration_seconds",
-      "The latency distribution of storage hash operation.",
-      exponentialBuckets(0.01, 2, 15),
-    ),
-    hashKv: histogram(
-      "mvcc_hash_rev_duration_seconds",
-      "The latency distribution of storage hash by revision operation.",
-      exponentialBuckets(0.01, 2, 15),
-    ),
-    defragment: histogram(
-      "disk_backend_defrag_duration_seconds",
-      "The latency distribution of backend defragmentation.",
-      exponentialBuckets(0.1, 2, 13),
-    ),
-    snapshot: histogram(
-      "disk_backend_snapshot_duration_seconds",
-      "The latency distribution of backend snapshots.",
-      exponentialBuckets(0.01, 2, 17),
-    ),
-  };
-}
-
-export function registerV3Metrics(registry: Registry, sources: MetricSources): void {
-  const metrics = new Metrics(registry, "etcd_");
-  registerGauges(metrics, sources);
-  registerCounters(metrics, sources);
-  registerSince36(metrics, sources.node);
+export function registerV3Metrics(context: V3Context): void {
+  const metrics = new Metrics(context.registry, "etcd_");
+  registerGauges(metrics, context);
+  registerCounters(metrics, context);
+  registerSince36(metrics, context.node);
   metrics.computedHistogram("debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", () => [
-    { labels: {}, histogram: sources.node.machine.lessor.ttls },
+    { labels: {}, histogram: context.node.machine.lessor.ttls },
   ]);
 }
 
@@ -91,7 +43,7 @@ function registerSince36(metrics: Metrics, node: V3NodePort): void {
   );
 }
 
-function registerGauges(metrics: Metrics, { node, database, watchStreams, quotaBytes }: MetricSources): void {
+function registerGauges(metrics: Metrics, { node, database, watchUsage, quotaBytes }: V3Context): void {
   const gauge = metrics.computedGauge.bind(metrics);
   const { watches } = node;
   gauge(
@@ -122,7 +74,7 @@ function registerGauges(metrics: Metrics, { node, database, watchStreams, quotaB
     "The total size of put kv pairs seen by this member.",
     () => node.machine.kv.counts.putBytes,
   );
-  gauge("debugging_mvcc_watch_stream_total", "Total number of watch streams.", watchStreams);
+  gauge("debugging_mvcc_watch_stream_total", "Total number of watch streams.", () => watchUsage.streams);
   gauge("debugging_mvcc_watcher_total", "Total number of watchers.", () => watches.watchCount);
   gauge(
     "debugging_mvcc_slow_watcher_total",
@@ -142,7 +94,7 @@ function registerGauges(metrics: Metrics, { node, database, watchStreams, quotaB
   gauge("debugging_auth_revision", "The current revision of auth store.", () => node.machine.auth.revision);
 }
 
-function registerCounters(metrics: Metrics, { node, watchEvents }: MetricSources): void {
+function registerCounters(metrics: Metrics, { node, watchUsage }: V3Context): void {
   const counter = metrics.computedCounter.bind(metrics);
   const ranges = (): number => node.machine.kv.counts.ranges;
   counter("mvcc_range_total", "Total number of ranges seen by this member.", ranges);
@@ -159,7 +111,11 @@ function registerCounters(metrics: Metrics, { node, watchEvents }: MetricSources
     () => node.machine.kv.counts.deletes,
   );
   counter("mvcc_txn_total", "Total number of txns seen by this member.", () => node.machine.kv.counts.txns);
-  counter("debugging_mvcc_events_total", "Total number of events sent by this member.", watchEvents);
+  counter(
+    "debugging_mvcc_events_total",
+    "Total number of events sent by this member.",
+    () => watchUsage.events,
+  );
   counter(
     "debugging_lease_granted_total",
     "The total number of granted leases.",

@@ -168,7 +168,7 @@ test("a stopping node breaks the connections of open watches and of watches that
   const open = new Wire(served.port);
   open.ask("/a?wait=true");
   await open.until(/\r\n\r\n/);
-  await served.api.close();
+  served.api.close();
   await expect(open.until(/\r\n0\r\n\r\n$/)).rejects.toThrow("closed without");
   const late = new Wire(served.port);
   late.ask("/a?wait=true");

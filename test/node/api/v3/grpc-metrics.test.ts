@@ -11,7 +11,7 @@ function open(
   const registry = new Registry();
   const logged: string[] = [];
   const logger = createLogger("info", (line) => logged.push(line));
-  return { registry, logged, ...createGrpcMetrics(registry, isExtensive, logger) };
+  return { registry, logged, ...createGrpcMetrics(registry, isExtensive, logger, 300) };
 }
 
 async function lines(registry: Registry, pattern: RegExp): Promise<readonly string[]> {
@@ -42,6 +42,11 @@ test("gRPC metrics start at zero and count calls by status code", async () => {
   ]);
   expect(await lines(registry, /handled_total/)).toHaveLength(17);
   expect(await lines(registry, /handling_seconds/)).toEqual([]);
+});
+
+test("a method keeps one set of counters, however often the web pages ask for it", () => {
+  const { ofMethod } = open();
+  expect(ofMethod("/etcdserverpb.KV/Range", "unary")).toBe(ofMethod("/etcdserverpb.KV/Range", "unary"));
 });
 
 test("slow unary calls are logged at a limited rate, and long streams are not logged", () => {

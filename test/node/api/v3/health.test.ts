@@ -46,7 +46,7 @@ test("the gRPC health check reports SERVING during defragmentation, unless confi
   const opened = openApi();
   opened.node.isDefragmenting = true;
   expect(check(opened)).toBe(ServingStatus.serving);
-  const strict = openApi({ stopsOnDefragment: true });
+  const strict = openApi({ stopGrpcOnDefrag: true });
   strict.node.isDefragmenting = true;
   expect(check(strict)).toBe(ServingStatus.notServing);
 });
@@ -54,7 +54,7 @@ test("the gRPC health check reports SERVING during defragmentation, unless confi
 test("a gRPC health watch gets each change until it is canceled or the server stops", async () => {
   vi.useFakeTimers();
   try {
-    const opened = openApi({ stopsOnDefragment: true });
+    const opened = openApi({ stopGrpcOnDefrag: true });
     const [stays, leaves] = [watch(opened), watch(opened)];
     opened.node.isDefragmenting = true;
     vi.advanceTimersByTime(1000);
@@ -64,7 +64,7 @@ test("a gRPC health watch gets each change until it is canceled or the server st
     const { serving, notServing } = ServingStatus;
     expect(told(stays)).toEqual([serving, notServing, serving]);
     expect(told(leaves)).toEqual([serving, notServing]);
-    await opened.api.close();
+    opened.api.close();
     expect(stays.status).toMatchObject({ message: "etcdserver: server stopped" });
     expect(leaves.status).toBeUndefined();
   } finally {

@@ -158,6 +158,6 @@ test("a failed keep-alive ends the stream after the earlier responses", async ()
   await turns();
   expect([said(stream), stream.status]).toEqual([["1: 5 @1"], RPC_ERRORS.notPrimaryLessor]);
   const closed = openStream(api, KEEP_ALIVE);
-  await api.close();
+  api.close();
   expect(closed.status).toBe(RPC_ERRORS.stopped);
 });

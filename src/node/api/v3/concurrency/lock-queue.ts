@@ -7,7 +7,7 @@
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Call, wholeMessage } from "#wire/grpc/service.ts";
-import { decodeKeyValue, EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -27,22 +27,18 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
+import type { Message } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
 import type { V3Context } from "../context.ts";
 import type { Kv } from "../kv.ts";
-import type { Leases } from "../lease.ts";
+import { grantLease } from "../lease.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";
 
 /** The TTL in seconds of the lease that is granted if the caller does not supply one. */
 const SESSION_TTL = 60;
 /** How often such a lease is renewed while its call is running. */
 const RENEW_MS = (SESSION_TTL * 1000) / 3;
-
-export interface LockQueueOptions extends V3Context {
-  readonly kv: Kv;
-  readonly leaseService: Leases;
-}
 
 /** A result with its complete response header. */
 export interface WithHeader<T> {
@@ -51,42 +47,35 @@ export interface WithHeader<T> {
 }
 
 export class LockQueue {
-  readonly #options: LockQueueOptions;
+  readonly #context: V3Context;
+  readonly #kv: Kv;
 
-  constructor(options: LockQueueOptions) {
-    this.#options = options;
+  constructor(context: V3Context, kv: Kv) {
+    this.#context = context;
+    this.#kv = kv;
   }
 
   /** Returns the first key in a range. */
   async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
-    const { kv, headers } = this.#options;
-    const { header, kvs } = decodeRangeResponse(
-      await withoutCode(async () => wholeMessage(kv.range(request, call), call)),
-    );
-    return { header: headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
+    const { header, kvs } = decodeRangeResponse(await responseOf(call, () => this.#kv.range(request, call)));
+    return { header: this.#context.headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
   }
 
   async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
-    const { kv, headers } = this.#options;
-    const response = decodeTxnResponse(
-      await withoutCode(async () => wholeMessage(kv.txn(request, call), call)),
-    );
-    return { header: headers.filled(response.header), found: response };
+    const found = decodeTxnResponse(await responseOf(call, () => this.#kv.txn(request, call)));
+    return { header: this.#context.headers.filled(found.header), found };
   }
 
   async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
-    const { kv, headers } = this.#options;
-    const { header } = decodeDeleteRangeResponse(
-      await withoutCode(async () => wholeMessage(kv.deleteRange(newDeleteRangeRequest({ key }), call), call)),
-    );
-    return headers.filled(header);
+    const response = await responseOf(call, () => this.#kv.deleteRange(newDeleteRangeRequest({ key }), call));
+    return this.#context.headers.filled(decodeDeleteRangeResponse(response).header);
   }
 
   /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
   async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
-    const { leases, leaseService, logger } = this.#options;
-    const { id } = await withoutCode(() => leaseService.grant({ id: 0n, ttl: SESSION_TTL }, call));
+    const { leases, logger } = this.#context;
+    const { id } = await withoutCode(() => grantLease(this.#context, { id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
       // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
       leases.leaseKeepAlive(id).catch((error: unknown) => {
@@ -109,19 +98,14 @@ export class LockQueue {
       call.reservation?.release();
       if (found === undefined) return;
       const key = latin1Of(found.key);
-      const after = { startRevision: header.revision + 1, noPut: true };
-      const iterator = this.watch({ key, rangeEnd: "", ...after }, call);
+      const range = { key, rangeEnd: "", startRevision: header.revision + 1, noPut: true };
+      const iterator = new WatchIterator(this.#context, call, range);
       try {
         await withoutCode(() => iterator.next());
       } finally {
         iterator.close();
       }
     }
-  }
-
-  /** The caller must close the iterator. */
-  watch(range: ConstructorParameters<typeof WatchIterator>[3], call: Call): WatchIterator {
-    return new WatchIterator(this.#options.node, this.#options.streams, call, range);
   }
 }
 
@@ -183,13 +167,13 @@ function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd
   return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
 }
 
+/** The keyspace returns its pairs encoded, and a decoded response has them as objects. */
 export function decodedKeyValue(kv: KeyValue | Encoded): KeyValue {
   return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
 }
 
-export function isPut({ type }: { readonly type: number }): boolean {
-  return type === EventType.put;
-}
+const responseOf = (call: Call, run: () => Message | Promise<Message>): Promise<Uint8Array> =>
+  withoutCode(() => wholeMessage(run(), call));
 
 /**
  * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
@@ -207,4 +191,13 @@ async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
 /** Whether the call was cancelled or exceeded its deadline. */
 export function isCancellation(error: unknown): boolean {
   return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
+}
+
+/** Waits for the removal of a waiter's key, so that later waiters need not wait for its lease. It may fail. */
+export async function giveUp(removal: Promise<unknown>): Promise<void> {
+  try {
+    await removal;
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+  }
 }

@@ -6,6 +6,7 @@ import type { Call } from "#wire/grpc/service.ts";
 import type { Event } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import type { V3Context } from "../context.ts";
 import type { V3NodePort } from "../node-port.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";
 
@@ -15,6 +16,9 @@ export interface EventBatch {
   readonly events: readonly Event[];
 }
 
+export type WatchRange = Pick<WatchOptions, "key" | "rangeEnd" | "startRevision" | "noPut">;
+
+/** Its owner must call `close`. */
 export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #node: V3NodePort;
   readonly #streams: OpenStreams;
@@ -28,12 +32,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #onAbort = (): void => this.fail(this.#call.signal.reason as RpcError);
 
   /** @param call Cancelling this call ends the watch. */
-  constructor(
-    node: V3NodePort,
-    streams: OpenStreams,
-    call: Call,
-    range: Pick<WatchOptions, "key" | "rangeEnd" | "startRevision" | "noPut">,
-  ) {
+  constructor({ node, streams }: V3Context, call: Call, range: WatchRange) {
     this.#node = node;
     this.#streams = streams;
     this.#call = call;

@@ -1,42 +1,10 @@
-/** Encodes watch responses. Events are encoded once for all watchers, and copied after each watcher's own header. */
+/** Encodes responses with events. Events are encoded once for all watchers, and copied after each watcher's own header. */
 
 import type { WatchBatch } from "#node/state/mvcc/watch-hub.ts";
-import {
-  encodeWatchResponse,
-  type ResponseHeader,
-  WATCH_RESPONSE,
-  writeWatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+import { type ResponseHeader, WATCH_RESPONSE, writeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { emptyWriter } from "#wire/proto/wire.ts";
 
-/** The id in a response for all watches of a stream, or for a watch that was not created. */
-export const NO_WATCH_ID = -1;
-
-export function createdResponse(header: ResponseHeader, watchId: number): Uint8Array {
-  return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, created: true });
-}
-
-export function refusedResponse(header: ResponseHeader, cancelReason: string): Uint8Array {
-  const refused = { watchId: NO_WATCH_ID, created: true, canceled: true };
-  return encodeWatchResponse({ ...WATCH_RESPONSE, header, ...refused, cancelReason });
-}
-
-export function canceledResponse(header: ResponseHeader, watchId: number): Uint8Array {
-  return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, canceled: true });
-}
-
-export function compactedResponse(
-  header: ResponseHeader,
-  watchId: number,
-  compactRevision: number,
-): Uint8Array {
-  return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, canceled: true, compactRevision });
-}
-
-export function progressResponse(header: ResponseHeader, watchId: number): Uint8Array {
-  return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId });
-}
-
+/** Returns one message with all events of a batch. */
 export function eventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
   return withFields(header, watchId, false, [batch.fields]);
 }

@@ -11,30 +11,30 @@ import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hu
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import {
+  encodeWatchResponse,
   FilterType,
+  WATCH_RESPONSE,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { goErrorText } from "#wire/proto/go-error-text.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Context } from "../context.ts";
+import { needsLeader } from "../call-checks.ts";
+import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import type { OpenStream } from "../open-streams.ts";
-import {
-  canceledResponse,
-  compactedResponse,
-  createdResponse,
-  eventsFragments,
-  eventsResponse,
-  NO_WATCH_ID,
-  progressResponse,
-  refusedResponse,
-} from "./watch-responses.ts";
+import { eventsFragments, eventsResponse } from "./watch-responses.ts";
 
 /** The watch id that asks the server to assign one. */
 const AUTO_ID = 0;
 const SMALLEST_KEY = new Uint8Array(1);
+/** The lower bound for `--watch-progress-notify-interval`. */
+const PROGRESS_MS_MIN = 100;
+/** The id in a response for all watches of a stream, or for a watch that was not created. */
+const NO_WATCH_ID = -1;
 
+/** The estimated memory for all watches of a member, which is about a million watches. More are refused. */
+const ALL_BYTES_MAX = 2 ** 30;
 /** A stream may use this much for watches even when the member has reached its limit. */
 const FAIR_BYTES = 4096;
 /** The estimate for one watch, without its keys. */
@@ -50,19 +50,6 @@ const REPORTED_ERRORS: readonly RpcError[] = [
   RPC_ERRORS.userEmpty,
 ];
 
-export interface WatchStreamOptions extends V3Context {
-  /** The interval between progress notifications, for watches that request them. */
-  readonly progressMs: number;
-  /** Responses of at least this size are fragmented, for watches that request it. */
-  readonly fragmentBytes: number;
-  /** The estimated memory of the watches of all streams. Each stream updates it. */
-  readonly usage: { bytes: number; readonly bytesMax: number };
-  /** Called once when the stream ends, for any reason. */
-  readonly onClose: (stream: WatchStream) => void;
-  /** Called with the number of events in each batch sent. */
-  readonly onEvents: (count: number) => void;
-}
-
 interface OpenWatch {
   readonly id: number;
   readonly watch: Watch;
@@ -77,7 +64,7 @@ interface OpenWatch {
 }
 
 export class WatchStream implements WatchReceiver, OpenStream {
-  readonly #options: WatchStreamOptions;
+  readonly #context: V3Context;
   readonly #stream: ServerStream<WatchRequest, WatchResponse>;
   readonly #byId = new Map<number, OpenWatch>();
   readonly #byWatch = new Map<Watch, OpenWatch>();
@@ -92,15 +79,17 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #isClosed = false;
   #progressTimer: NodeJS.Timeout | undefined = undefined;
 
-  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: WatchStreamOptions) {
+  constructor(stream: ServerStream<WatchRequest, WatchResponse>, context: V3Context) {
     this.#stream = stream;
-    this.#options = options;
+    this.#context = context;
   }
 
   /** Starts serving. The client may already have disconnected. */
   start(): void {
     const stream = this.#stream;
-    stream.onMessage((request) => this.#options.timers.watch("control", () => this.#request(request)));
+    this.#context.watchUsage.streams += 1;
+    this.#context.streams.add(this, needsLeader(stream.call));
+    stream.onMessage((request) => this.#context.timers.watch("control", () => this.#request(request)));
     stream.onDrain(() => this.#drained());
     stream.call.onCancel(() => this.#close());
   }
@@ -117,33 +106,33 @@ export class WatchStream implements WatchReceiver, OpenStream {
   /** Never throws: the store calls it, and an exception there would stop the node. */
   events(watch: Watch, batch: WatchBatch): void {
     try {
-      this.#options.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
+      this.#context.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
     } catch (error) {
       this.#failWith(error);
     }
   }
 
   #failWith(error: unknown): void {
-    this.fail(statusOfError(this.#options.logger, this.#stream.call.path, error));
+    this.fail(statusOfError(this.#context.logger, this.#stream.call.path, error));
   }
 
   #sendEvents(watch: Watch, batch: WatchBatch): void {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
-    const header = this.#options.headers.at(batch.revision);
+    const header = this.#context.headers.at(batch.revision);
     if (open.isFragmented) {
-      for (const part of eventsFragments(header, open.id, batch, this.#options.fragmentBytes))
-        this.#send(part);
+      const bytesMax = this.#context.maxRequestBytes + GRPC_OVERHEAD_BYTES;
+      for (const part of eventsFragments(header, open.id, batch, bytesMax)) this.#send(part);
     } else this.#send(eventsResponse(header, open.id, batch));
     if (open.isQuiet !== undefined) open.isQuiet = false;
-    this.#options.onEvents(batch.events.length);
+    this.#context.watchUsage.events += batch.events.length;
   }
 
   compacted(watch: Watch, compactRevision: number): void {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
     open.isCompacted = true;
-    this.#send(compactedResponse(this.#options.headers.at(0), open.id, compactRevision));
+    this.#respond({ header: this.#context.headers.at(0), watchId: open.id, canceled: true, compactRevision });
   }
 
   fail(error: RpcError): void {
@@ -159,11 +148,11 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
   #create(request: WatchCreateRequest): void {
     if (request.startRevision < 0) {
-      this.#send(refusedResponse(this.#options.headers.filled(), RPC_ERRORS.compacted.message));
+      this.#refuseWith(RPC_ERRORS.compacted.message);
       return;
     }
     try {
-      const caller = this.#options.authenticator.callerOf(this.#stream.call);
+      const caller = this.#context.authenticator.callerOf(this.#stream.call);
       if (caller instanceof Promise) this.#createLater(request, caller);
       else this.#createAs(request, caller);
     } catch (error) {
@@ -189,7 +178,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   #createAs(request: WatchCreateRequest, caller: Caller): void {
-    const { node, headers } = this.#options;
+    const { node } = this.#context;
     const key = request.key.length === 0 ? SMALLEST_KEY : request.key;
     try {
       node.machine.auth.checkRead(caller, key, request.rangeEnd);
@@ -199,18 +188,17 @@ export class WatchStream implements WatchReceiver, OpenStream {
     }
     const range = { key: latin1Of(key), rangeEnd: latin1Of(request.rangeEnd) };
     if (range.rangeEnd !== "" && range.rangeEnd !== "\0" && range.rangeEnd <= range.key)
-      this.#send(refusedResponse(headers.filled(), EMPTY_RANGE));
-    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId))
-      this.#send(refusedResponse(headers.filled(), DUPLICATE_ID));
+      this.#refuseWith(EMPTY_RANGE);
+    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId)) this.#refuseWith(DUPLICATE_ID);
     else this.#open(request, range);
   }
 
   #open(request: WatchCreateRequest, range: { readonly key: string; readonly rangeEnd: string }): void {
-    const { node, headers, usage } = this.#options;
+    const { node, watchUsage, watchBytesMax = ALL_BYTES_MAX } = this.#context;
     const { startRevision } = request;
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
-    if (usage.bytes + bytes > usage.bytesMax && this.#bytes + bytes > FAIR_BYTES) {
-      this.#send(refusedResponse(headers.filled(), TOO_MANY));
+    if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > FAIR_BYTES) {
+      this.#refuseWith(TOO_MANY);
       return;
     }
     this.#count(bytes);
@@ -238,12 +226,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#byId.set(id, open);
     this.#byWatch.set(watch, open);
     if (request.progressNotify) this.#startTimer();
-    this.#send(createdResponse(headers.filled(), id));
+    this.#respond({ watchId: id, created: true });
   }
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    this.#options.usage.bytes += bytes;
+    this.#context.watchUsage.bytes += bytes;
   }
 
   #freeId(): number {
@@ -257,7 +245,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #refuse(error: unknown): void {
     if (!(error instanceof RpcError)) throw error;
     const reported = REPORTED_ERRORS.includes(error) ? error : RPC_ERRORS.permissionDenied;
-    this.#send(refusedResponse(this.#options.headers.filled(), goErrorText(reported)));
+    this.#refuseWith(goErrorText(reported));
   }
 
   /** An unknown id gets no response. */
@@ -267,27 +255,27 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#count(-open.bytes);
     this.#byId.delete(id);
     this.#byWatch.delete(open.watch);
-    if (!open.isCompacted) this.#options.node.watches.cancel(open.watch);
-    this.#send(canceledResponse(this.#options.headers.filled(), id));
+    if (!open.isCompacted) this.#context.node.watches.cancel(open.watch);
+    this.#respond({ watchId: id, canceled: true });
   }
 
   /** Sends nothing if any watch lags, because progress promises that all events up to its revision were sent. */
   #sendStreamProgress(): void {
     if (this.#byId.size === 0) return;
     for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
-    this.#send(progressResponse(this.#options.headers.filled(), NO_WATCH_ID));
+    this.#respond({ watchId: NO_WATCH_ID });
   }
 
   /** Whether the watch has received all its events. A watch that starts at a future revision does not qualify. */
   #isUpToDate({ watch, isCompacted, startRevision }: OpenWatch): boolean {
-    return !isCompacted && watch.isSynced && startRevision <= this.#options.node.machine.kv.revision;
+    return !isCompacted && watch.isSynced && startRevision <= this.#context.node.machine.kv.revision;
   }
 
   #startTimer(): void {
     if (this.#progressTimer !== undefined) return;
-    const { progressMs, timers } = this.#options;
+    const { watchProgressMs, timers } = this.#context;
     // Jitter spreads the notifications of streams that reconnected at the same time.
-    const everyMs = timerMs(progressMs * (1 + Math.random() / 10));
+    const everyMs = timerMs(Math.max(watchProgressMs, PROGRESS_MS_MIN) * (1 + Math.random() / 10));
     this.#progressTimer = setInterval(
       () => timers.watch("progress", () => this.#sendWatchProgress()),
       everyMs,
@@ -299,10 +287,18 @@ export class WatchStream implements WatchReceiver, OpenStream {
     for (const open of this.#byId.values()) {
       if (open.isQuiet === undefined) continue;
       // A slow client still has unread responses and needs no notification.
-      if (open.isQuiet && this.#isReading && this.#isUpToDate(open))
-        this.#send(progressResponse(this.#options.headers.filled(), open.id));
+      if (open.isQuiet && this.#isReading && this.#isUpToDate(open)) this.#respond({ watchId: open.id });
       open.isQuiet = true;
     }
+  }
+
+  #refuseWith(cancelReason: string): void {
+    this.#respond({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason });
+  }
+
+  /** Sends a response without events. With only an ID, it is a progress notification. */
+  #respond(fields: Partial<WatchResponse>): void {
+    this.#send(encodeWatchResponse({ ...WATCH_RESPONSE, header: this.#context.headers.filled(), ...fields }));
   }
 
   #send(response: Uint8Array): void {
@@ -316,7 +312,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#isReading = true;
     this.#lacksRoom = false;
     this.#applyBackpressure();
-    this.#options.node.watches.resume(this);
+    this.#context.node.watches.resume(this);
   }
 
   /** Requests produce responses, so the stream is paused while the client is not reading. */
@@ -330,10 +326,11 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#isClosed = true;
     clearInterval(this.#progressTimer);
     for (const { watch, isCompacted } of this.#byId.values())
-      if (!isCompacted) this.#options.node.watches.cancel(watch);
+      if (!isCompacted) this.#context.node.watches.cancel(watch);
     this.#count(-this.#bytes);
     this.#byId.clear();
     this.#byWatch.clear();
-    this.#options.onClose(this);
+    this.#context.watchUsage.streams -= 1;
+    this.#context.streams.delete(this);
   }
 }

@@ -40,7 +40,7 @@ export async function serveApi(
   const server = await listen(api.listener);
   const metrics = await listen(api.metricsListener);
   onTestFinished(async () => {
-    await api.close();
+    api.close();
     for (const each of [server, metrics]) {
       each.closeAllConnections();
       each.close();

@@ -118,7 +118,7 @@ test("an observer gets the leader at once, and then every change", async () => {
   await settle(opened);
   expect(said(late)).toEqual(["e/b=2@5"]);
   stream.call.cancel();
-  await api.close();
+  api.close();
   await settle(opened);
   expect([late.status, node.watches.watchCount]).toEqual([RPC_ERRORS.stopped, 0]);
 });

@@ -57,7 +57,7 @@ test("a lock waiter gets a retryable error when the server stops", async () => {
   await ask(api, LOCK, { name, lease: 10n });
   const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
   await expect.poll(() => node.watches.watchCount).toBe(1);
-  await api.close();
+  api.close();
   expect(await waiting).toBe(`14 ${RPC_ERRORS.stopped.message}`);
 });
 

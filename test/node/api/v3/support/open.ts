@@ -1,8 +1,10 @@
 /** The v3 API over a cluster of one member in memory, called without a transport. */
+
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
-import { createV3Api, type V3Api, type V3ApiOptions } from "#node/api/v3/api.ts";
+import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
+import type { V3ApiOptions } from "#node/api/v3/context.ts";
 import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { ask, TestCall } from "./calls.ts";
 import {
@@ -36,7 +38,8 @@ export function openApi(options: Options = {}): Opened {
     maxRequestBytes: 1_572_864,
     watchProgressMs: 600_000,
     quotaBytes: Number.POSITIVE_INFINITY,
-    stopsOnDefragment: false,
+    stopGrpcOnDefrag: false,
+    slowCallMs: 300,
     isExtensive: false,
     ...options,
     ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },

@@ -1,8 +1,10 @@
 /** The v3 API over a cluster of one member, in memory, on a real port. */
+
 import { type AddressInfo, createServer } from "node:net";
 import { Registry } from "prom-client";
 import { createLogger } from "#lib/log/logger.ts";
-import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api, type V3ApiOptions } from "#node/api/v3/api.ts";
+import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
+import { GRPC_OVERHEAD_BYTES, type V3ApiOptions } from "#node/api/v3/context.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 
@@ -33,7 +35,8 @@ export async function serveV3(
     maxRequestBytes: MAX_REQUEST_BYTES,
     watchProgressMs: 600_000,
     quotaBytes: Number.POSITIVE_INFINITY,
-    stopsOnDefragment: false,
+    stopGrpcOnDefrag: false,
+    slowCallMs: 300,
     isExtensive: false,
     ...options,
     ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
@@ -60,7 +63,7 @@ export async function serveV3(
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     logged,
     async close() {
-      await api.close();
+      api.close();
       server.close();
       await grpc.close(0);
     },

@@ -269,7 +269,7 @@ test("a watch stream's watches are removed when the stream ends", async () => {
   expect(said(stream)).toEqual(["0@1 created", "1@1 created"]);
   const other = openStream(api, WATCH);
   create(other, "a");
-  await api.close();
+  api.close();
   expect([other.status, node.watches.watchCount]).toEqual([RPC_ERRORS.stopped, 0]);
   expect(await registry.getSingleMetricAsString("etcd_debugging_mvcc_watch_stream_total")).toContain(
     "total 0",

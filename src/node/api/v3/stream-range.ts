@@ -9,52 +9,29 @@ import { PART_BYTES, RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
 import { checkProposal } from "#node/state/permissions.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import { type RangeRequest, type RangeStreamResponse, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
-import { PacedWriter } from "./paced-writer.ts";
+import { servePaced } from "./paced-writer.ts";
 
 const CUSTOM_ORDER = new RpcError(Code.unimplemented, "RangeStream does not support custom sort orders");
 const REVISION_FILTERS = new RpcError(Code.unimplemented, "RangeStream does not support revision filters");
 
-type Stream = ServerStream<never, RangeStreamResponse>;
-
-export class RangeStreams {
-  readonly #context: V3Context;
-
-  constructor(context: V3Context) {
-    this.#context = context;
-  }
-
-  /** Resolves when the stream has ended, whether or not it succeeded. */
-  async serve(request: RangeRequest, stream: Stream): Promise<void> {
-    const { streams, logger } = this.#context;
-    const writer = new PacedWriter(stream);
-    streams.add(writer, needsLeader(stream.call));
-    try {
-      checkStreamRequest(request);
-      await this.#send(request, stream, writer);
-    } catch (error) {
-      stream.fail(statusOfError(logger, stream.call.path, error));
-    } finally {
-      streams.delete(writer);
-    }
-  }
-
-  async #send(
-    request: RangeRequest,
-    stream: Stream,
-    writer: PacedWriter<RangeStreamResponse>,
-  ): Promise<void> {
-    const { node, authenticator, headers } = this.#context;
+/** Resolves when the stream has ended, whether or not it succeeded. */
+export function streamRange(
+  context: V3Context,
+  request: RangeRequest,
+  stream: ServerStream<never, RangeStreamResponse>,
+): Promise<void> {
+  const { node, authenticator, headers } = context;
+  return servePaced(context, stream, async (writer) => {
+    checkStreamRequest(request);
     if (!request.serializable) await node.linearize();
     const caller = await authenticator.callerOf(stream.call);
     const cursor = new RangeCursor(request);
     /** Checks for room and writes in one step, so that many streams cannot all claim the same room. */
     const sendPart = (): Promise<unknown> | undefined => {
-      if (writer.isClosed || !stream.checkRoom(PART_BYTES)) return writer.drained();
+      if (!writer.hasRoom(PART_BYTES)) return writer.drained();
       // Permissions may change while the client reads.
       checkProposal(node.machine, caller, { kind: "range", request });
       const part = node.machine.kv.nextPart(cursor);
@@ -64,7 +41,7 @@ export class RangeStreams {
       return undefined;
     };
     while (!writer.isClosed) await deferred((run) => stream.call.lane.later(run), sendPart);
-  }
+  });
 }
 
 /** @throws RpcError */

@@ -116,7 +116,7 @@ test("RangeStream ends when its client cancels or the server stops", async () =>
   const [left, stayed] = [await stall(), await stall()];
   left.call.cancel();
   await turns();
-  await api.close();
+  api.close();
   expect([left.written.length, left.status, stayed.status]).toEqual([1, undefined, RPC_ERRORS.stopped]);
 });
 
