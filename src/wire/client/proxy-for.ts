@@ -2,7 +2,10 @@
  * Selects the HTTP proxy for a host from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, or their lowercase forms.
  * Source: grpc-go `internal/transport/proxy.go`, golang.org/x/net/http/httpproxy.
  */
-import { BlockList, isIP } from "node:net";
+
+import { isIP } from "node:net";
+import { UsageError } from "#lib/errors.ts";
+import { Networks } from "#lib/networks.ts";
 
 /**
  * @param variable gRPC always uses `HTTPS_PROXY`, even without TLS.
@@ -42,12 +45,12 @@ function isExcepted(host: string, port: number, exceptions: string): boolean {
     });
 }
 
+/** Like Go, ignores an invalid network. */
 function isWithin(host: string, network: string): boolean {
-  const [address = "", bits = ""] = network.split("/");
-  const family = isIP(address);
-  if (family === 0 || isIP(host) !== family) return false;
-  const type = family === 6 ? "ipv6" : "ipv4";
-  const networks = new BlockList();
-  networks.addSubnet(address, Number(bits), type);
-  return networks.check(host, type);
+  try {
+    return new Networks([network]).has(host);
+  } catch (error) {
+    if (error instanceof UsageError) return false;
+    throw error;
+  }
 }

@@ -23,6 +23,7 @@ test.for([
   ["etcd.example", { ...PROXY, NO_PROXY: "example:2379" }, undefined],
   ["etcd.example", { ...PROXY, NO_PROXY: "example:1" }, "proxy.example:3128"],
   ["10.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/8" }, undefined],
+  ["10.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/99,10.0.0.0/x,10.0.0.0/" }, "proxy.example:3128"],
   ["11.0.0.1", { ...PROXY, NO_PROXY: "10.0.0.0/8" }, "proxy.example:3128"],
   ["fd00::1", { ...PROXY, NO_PROXY: "fd00::/8,10.0.0.0/8" }, undefined],
   ["fd00::1", { ...PROXY, NO_PROXY: "fd00::1" }, undefined],
