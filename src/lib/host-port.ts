@@ -5,6 +5,15 @@ export function joinHostPort(host: string, port: number | string): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+/** Returns a socket's remote `host:port`. It is empty for a Unix socket, and may be empty once the socket has closed. */
+export function remoteOf(socket: {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+}): string {
+  const { remoteAddress, remotePort = 0 } = socket;
+  return remoteAddress === undefined ? "" : joinHostPort(remoteAddress, remotePort);
+}
+
 export interface HostPort {
   /** A host name, or an IP address without brackets. */
   readonly host: string;

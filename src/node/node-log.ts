@@ -7,7 +7,7 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
+import { createLogger, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import type { EarlyLogger } from "./config/read-node-config.ts";
 import { nodeWording } from "./node-wording.ts";
@@ -37,7 +37,8 @@ export function earlyLogger(): EarlyLogger {
 
 export class NodeLog {
   readonly logger: Logger;
-  #level: LogThreshold;
+  /** Applies from the next line on. */
+  level: LogThreshold;
 
   /** @throws EnvironmentError log_file if a file cannot be opened. */
   constructor({
@@ -46,15 +47,15 @@ export class NodeLog {
     logOutputs,
     enableLogRotation = false,
   }: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">) {
-    this.#level = logLevel;
+    this.level = logLevel;
     const outputs = logOutputs.map((name) => openOutput(name, enableLogRotation));
-    const isDebug = (): boolean => this.#level === "debug";
+    const isDebug = (): boolean => this.level === "debug";
     // Outputs with the same format get the same text, including its timestamp.
     const groups = Map.groupBy(outputs, (output) =>
       lineFormat(logFormat, output, { wording: nodeWording(), isDebug }),
     );
     this.logger = loggerFor(
-      () => this.#level,
+      () => this.level,
       (...line) => {
         for (const [format, group] of groups) {
           const text = hideUrlSecrets(format(...line));
@@ -62,13 +63,6 @@ export class NodeLog {
         }
       },
     );
-  }
-
-  /** Ignores the case of `name`. Returns false, and changes nothing, for an unknown level. */
-  setLevel(name: string): boolean {
-    const level = LOG_THRESHOLDS.find((each) => each === name.toLowerCase());
-    this.#level = level ?? this.#level;
-    return level !== undefined;
   }
 }
 

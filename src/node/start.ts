@@ -171,7 +171,7 @@ class MemberLifecycle {
       registry,
       gateway: this.#openGateway(node, v3Api),
       ui: this.#openUi(node, v3Api),
-      setLogLevel: (level) => void this.#log.setLevel(level),
+      setLogLevel: (level) => void (this.#log.level = level),
       logger: this.#log.logger,
     });
     this.#api = api;
@@ -346,7 +346,7 @@ class MemberLifecycle {
   }
 
   #logReady(): void {
-    const logger = this.#log.logger.named("node/start");
+    const logger = this.#logger;
     logger.info("ready to serve client requests");
     for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
       const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");

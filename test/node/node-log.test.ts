@@ -48,13 +48,13 @@ test("the output systemd/journal writes to standard error", () => {
   expect(messages(stderr)).toEqual(["x"]);
 });
 
-test("setLevel accepts a known level in any case, and rejects an unknown one", () => {
+test("a change of the log level applies to the following lines", () => {
   const stderr = capture("stderr");
   const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
   log.logger.info("1");
-  expect([log.setLevel("DEBUG"), log.setLevel("loud")]).toEqual([true, false]);
+  log.level = "debug";
   log.logger.debug("2");
-  expect(log.setLevel("fatal")).toBe(true);
+  log.level = "fatal";
   log.logger.error("3");
   expect(messages(stderr)).toEqual(["2"]);
 });

@@ -92,6 +92,7 @@ function discoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
   return discoveryV3?.token ?? discovery;
 }
 
+/** The mark for this member and its open token. */
 export function registrationOf(config: NodeConfig): RegistrationMark {
   const token = discoveryToken(config);
   return registrationMark(config.dataDir, token, memberId(config.advertisePeerUrls, token));
@@ -139,18 +140,11 @@ async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): 
   }
 }
 
+/** Computes the IDs of a new cluster. @throws RefusedError local_name */
 export function founded(cluster: InitialCluster, name: string): Bootstrap {
   const { id, members } = foundCluster(cluster.members, cluster.token);
-  const self = members.find((member) => member.name === name);
-  // This should be unreachable. `ownUrls` throws the error for a missing name.
-  if (self === undefined) ownUrls(cluster, name);
-  return {
-    type: "member",
-    memberId: self?.id ?? 0n,
-    clusterId: id,
-    isNew: true,
-    members,
-  };
+  const self = memberId(ownUrls(cluster, name), cluster.token);
+  return { type: "member", memberId: self, clusterId: id, isNew: true, members };
 }
 
 /** A member that restarts without its data has forgotten its votes and entries, which breaks Raft's guarantees. */

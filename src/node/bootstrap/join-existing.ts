@@ -12,6 +12,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { checkUnique, ownUrls } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
+import { firstAnswer } from "./first-answer.ts";
 import { differenceOfUrls, sameTexts } from "./same-urls.ts";
 
 /** Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
@@ -54,13 +55,12 @@ export async function joinExisting(
 type Remote = Awaited<ReturnType<ClusterClient["members"]>>;
 
 async function fetchMembers(urls: readonly string[], { client, logger }: ExistingTools): Promise<Remote> {
-  for (const url of urls) {
-    try {
-      return await client.members(url, REQUEST_TIMEOUT_MS);
-    } catch (error) {
-      logger.warn("failed to get cluster response", { address: `${url}/members`, error });
-    }
-  }
+  const remote = await firstAnswer(
+    urls,
+    (url) => client.members(url, REQUEST_TIMEOUT_MS),
+    (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
+  );
+  if (remote !== undefined) return remote;
   throw new RefusedError(
     "cluster_unreachable",
     "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " +
@@ -119,16 +119,15 @@ async function checkVersions(
   newestVersion: string,
   { client, logger }: ExistingTools,
 ): Promise<void> {
-  const least = versionOf(MIN_CLUSTER_VERSION);
-  const most = versionOf(newestVersion);
+  const least = versionOf(MIN_CLUSTER_VERSION) ?? 0;
+  const most = versionOf(newestVersion) ?? 0;
   let answered = false;
   for (const member of others) {
     const cluster = await versionOfMember(member, client, logger);
     const version = versionOf(cluster);
     if (version === undefined) continue;
-    const isTooHigh =
-      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await isDowngrading(member, client)));
-    if (version < (least ?? 0) || isTooHigh) {
+    const isTooHigh = version > most && !(version === most + 1 && (await isDowngrading(member, client)));
+    if (version < least || isTooHigh) {
       throw new RefusedError(
         "incompatible",
         `incompatible with current running cluster: member ${formatId(member.id)} reports version ${cluster}, but this member ` +
@@ -145,19 +144,18 @@ async function checkVersions(
   }
 }
 
-async function versionOfMember(member: Member, client: ClusterClient, logger: Logger): Promise<string> {
-  for (const url of member.peerUrls) {
-    try {
-      return (await client.version(url, REQUEST_TIMEOUT_MS)).cluster;
-    } catch (error) {
-      logger.warn("failed to get version", {
-        "remote-member-id": formatId(member.id),
-        address: `${url}/version`,
-        error,
-      });
-    }
-  }
-  return "";
+async function versionOfMember(
+  { id, peerUrls }: Member,
+  client: ClusterClient,
+  logger: Logger,
+): Promise<string> {
+  const warn = (url: string, error: unknown): void =>
+    logger.warn("failed to get version", {
+      "remote-member-id": formatId(id),
+      address: `${url}/version`,
+      error,
+    });
+  return (await firstAnswer(peerUrls, (url) => client.version(url, REQUEST_TIMEOUT_MS), warn))?.cluster ?? "";
 }
 
 /**
@@ -165,14 +163,9 @@ async function versionOfMember(member: Member, client: ClusterClient, logger: Lo
  * answers with a linearizable read, and the cluster may lack a quorum until this member joins.
  */
 async function isDowngrading(member: Member, client: ClusterClient): Promise<boolean> {
-  for (const url of member.peerUrls) {
-    try {
-      return await client.downgradeEnabled(url, REQUEST_TIMEOUT_MS);
-    } catch {
-      // The member is too old for this request, or unreachable.
-    }
-  }
-  return false;
+  return (
+    (await firstAnswer(member.peerUrls, (url) => client.downgradeEnabled(url, REQUEST_TIMEOUT_MS))) ?? false
+  );
 }
 
 /** Converts `3.5.16` to 3005. @returns undefined for other text, such as `not_decided`. */

@@ -6,11 +6,7 @@ import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 const DEFAULT_REFRESH_MS = 30_000;
 const WITHOUT_ENDPOINTS_MS = 1_000;
 
-export interface Endpoint {
-  readonly url: DialTarget;
-  /** Marks the endpoint unavailable for `failureWaitMs`. */
-  fail(): void;
-}
+export type Endpoint = Pick<WatchedEndpoint, "url" | "fail">;
 
 export interface EndpointsOptions {
   /** Fetches the current client URLs, or undefined if no member responds. */
@@ -81,7 +77,8 @@ export class Endpoints {
   }
 }
 
-class WatchedEndpoint implements Endpoint {
+/** The client URL of a member, until the next refresh. */
+class WatchedEndpoint {
   readonly url: DialTarget;
   isAvailable = true;
   readonly #failureWaitMs: number;
@@ -95,6 +92,7 @@ class WatchedEndpoint implements Endpoint {
     this.#logger = logger;
   }
 
+  /** Marks the endpoint unavailable for `failureWaitMs`. */
   fail(): void {
     if (!this.isAvailable || this.#closed) return;
     this.isAvailable = false;
@@ -110,6 +108,13 @@ class WatchedEndpoint implements Endpoint {
     this.#closed = true;
     clearTimeout(this.#timer);
   }
+}
+
+/** etcd's text for a request that none of these endpoints has taken. */
+export function noResponseText({ length }: readonly Endpoint[]): string {
+  return length === 0
+    ? "zero endpoints currently available"
+    : `unable to get response from ${length} endpoint(s)`;
 }
 
 /** The Fisher-Yates shuffle. */

@@ -3,21 +3,14 @@
  * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
  */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { goString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { metricsText } from "#lib/metrics.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { muxPath, parseTarget } from "../api/http/go-path.ts";
+import { parseTarget } from "../api/http/go-path.ts";
 import type { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
-import {
-  type ApiResponse,
-  emptyResponse,
-  methodNotAllowed,
-  redirect,
-  textResponse,
-} from "../api/http/response.ts";
-import { sendBadRequest, sendResponse } from "../api/http/send.ts";
+import { type ApiResponse, emptyResponse, methodNotAllowed, textResponse } from "../api/http/response.ts";
+import { metricsResponse, redirectIfUnclean, sendBadRequest, sendResponse } from "../api/http/send.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import type { Forward } from "./reverse.ts";
@@ -32,9 +25,7 @@ export interface HandlerOptions {
   readonly logger: Logger;
 }
 
-export function createHandler(
-  options: HandlerOptions,
-): (incoming: IncomingMessage, outgoing: ServerResponse) => void {
+export function createHandler(options: HandlerOptions): RequestListener {
   const { endpoints, access, metrics } = options;
   const handle = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { method = "", url = "", headers } = incoming;
@@ -43,14 +34,10 @@ export function createHandler(
       sendBadRequest(outgoing);
       return;
     }
-    const { path, query } = target;
-    const clean = muxPath(path);
-    if (clean !== path) {
-      sendResponse(outgoing, redirect(method, clean, query), []);
-      return;
-    }
+    if (redirectIfUnclean(outgoing, target, [])) return;
+    const { path } = target;
     if (path === "/metrics") {
-      sendResponse(outgoing, await metricsPage(metrics), []);
+      sendResponse(outgoing, await metricsResponse(metrics.registry), []);
       return;
     }
     if (options.isReadonly && method !== "GET") {
@@ -72,8 +59,4 @@ function configPage(method: string, endpoints: Pick<Endpoints, "available">): Ap
   if (method !== "GET") return methodNotAllowed("GET");
   const urls = endpoints.available().map(({ url }) => goString(url.text));
   return textResponse(`{"endpoints":[${urls.join(",")}]}\n`);
-}
-
-async function metricsPage({ registry }: ProxyMetrics): Promise<ApiResponse> {
-  return { status: 200, headers: ["Content-Type", registry.contentType], body: await metricsText(registry) };
 }

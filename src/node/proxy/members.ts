@@ -2,8 +2,10 @@
  * Fetches the member list from the first peer that responds, and saves the peer URLs for the next start. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
  */
+
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { firstAnswer } from "../bootstrap/first-answer.ts";
 import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 
@@ -17,18 +19,22 @@ export interface MembersOptions {
 
 /** @returns a function that fetches the sorted client URLs, or undefined if no member responds. */
 export function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
-  const { file, logger } = options;
+  const { file, tls, dialTimeoutMs, logger } = options;
   let { peerUrls } = options;
   return async () => {
-    const members = await fetchFromAny(peerUrls, options);
-    if (members === undefined) {
+    const cluster = await firstAnswer(
+      peerUrls,
+      (url) => getMembers(url, { tls: tls.options, timeoutMs: JOIN_TIMEOUT_MS, dialTimeoutMs }),
+      (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
+    );
+    if (cluster === undefined) {
       logger.warn("failed to get cluster from remote peers", {
         "peer-urls": peerUrls,
         error: "could not retrieve cluster information from the given URLs",
       });
       return undefined;
     }
-    const found = members.flatMap((member) => member.peerUrls).toSorted();
+    const found = cluster.members.flatMap((member) => member.peerUrls).toSorted();
     if (found.join() !== peerUrls.join())
       logger.info("proxy updated peer URLs", { from: peerUrls, to: found });
     peerUrls = found;
@@ -37,27 +43,6 @@ export function createMemberList(options: MembersOptions): () => Promise<readonl
     } catch (error) {
       logger.warn("proxy failed to write cluster file", { error });
     }
-    return members.flatMap((member) => member.clientUrls).toSorted();
+    return cluster.members.flatMap((member) => member.clientUrls).toSorted();
   };
-}
-
-type Members = Awaited<ReturnType<typeof getMembers>>["members"];
-
-async function fetchFromAny(
-  peerUrls: readonly string[],
-  { tls, dialTimeoutMs, logger }: MembersOptions,
-): Promise<Members | undefined> {
-  for (const url of peerUrls) {
-    try {
-      const { members } = await getMembers(url, {
-        tls: tls.options,
-        timeoutMs: JOIN_TIMEOUT_MS,
-        dialTimeoutMs,
-      });
-      return members;
-    } catch (error) {
-      logger.warn("failed to get cluster response", { address: `${url}/members`, error });
-    }
-  }
-  return undefined;
 }

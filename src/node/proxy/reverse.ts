@@ -3,20 +3,24 @@
  *
  * Like etcd, we retry on the next member when a connection breaks, so a write may be applied twice.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { unreachable } from "#lib/assert.ts";
-import { joinHostPort } from "#lib/host-port.ts";
+import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { messageOf } from "#lib/errors.ts";
+import { remoteOf } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { hostHeaderOf } from "#wire/client/dial-target.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { type ApiResponse, messageError } from "../api/http/response.ts";
 import { sendResponse } from "../api/http/send.ts";
-import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
-import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { type Endpoint, type Endpoints, noResponseText } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import { requestHeaders, responseHeaders } from "./request-headers.ts";
 import type { Outbound, Upstream } from "./upstream.ts";
+
+/** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */
+export const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface ReverseOptions {
   readonly endpoints: Pick<Endpoints, "available">;
@@ -61,17 +65,22 @@ export function createForward(options: ReverseOptions): Forward {
     metrics.received(method);
     const startedAt = performance.now();
     const body = await readRequestBody(incoming);
-    if (body.type !== "body") {
+    if ("status" in body) {
       // Closing the connection avoids reading the rest of the body.
       outgoing.shouldKeepAlive = false;
-      sendResponse(outgoing, bodyRefusal(body), extra);
+      sendResponse(outgoing, body, extra);
       return;
     }
     const available = endpoints.available();
-    const { signal, remote } = watchDisconnect(outgoing);
+    const remote = remoteOf(incoming.socket);
+    const disconnect = new AbortController();
+    const { signal } = disconnect;
+    outgoing.once("close", () => {
+      if (!outgoing.writableFinished) disconnect.abort();
+    });
     const response = await sendToAny(
       available,
-      ({ url }) => outboundOf(incoming, hostHeaderOf(url), body.bytes, signal),
+      ({ url }) => outboundOf(incoming, hostHeaderOf(url), body, signal),
       signal,
     );
     if (response !== undefined) {
@@ -79,16 +88,11 @@ export function createForward(options: ReverseOptions): Forward {
       await relayResponse(response, outgoing, extra);
     } else if (signal.aborted) {
       info("client closed request prematurely", { "remote-addr": remote });
-    } else if (available.length === 0) {
-      const message = "zero endpoints currently available";
-      metrics.dropped(method, "zero_endpoints");
-      info(message);
-      sendResponse(outgoing, proxyError(503, message), extra);
     } else {
-      const message = `unable to get response from ${available.length} endpoint(s)`;
-      metrics.dropped(method, "failed_getting_response");
+      const message = noResponseText(available);
+      metrics.dropped(method, available.length === 0 ? "zero_endpoints" : "failed_getting_response");
       info(message);
-      sendResponse(outgoing, proxyError(502, message), extra);
+      sendResponse(outgoing, proxyError(available.length === 0 ? 503 : 502, message), extra);
     }
   };
 }
@@ -97,14 +101,22 @@ function proxyError(status: number, message: string): ApiResponse {
   return messageError(status, `httpproxy: ${message}`);
 }
 
-function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): ApiResponse {
-  switch (body.type) {
-    case "tooLong":
-      return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
-    case "failed":
-      return proxyError(500, `failed to read request body: ${body.message}`);
-    default:
-      return unreachable(body);
+/**
+ * Reads the whole body, because it may have to be sent again to another member. The slow-client budget limits all bodies
+ * together. @returns the response to send if that fails.
+ */
+async function readRequestBody(incoming: IncomingMessage): Promise<Buffer | ApiResponse> {
+  const body = new BodyBuffer();
+  try {
+    // A request that is too long is not destroyed, because it still gets a response.
+    for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      body.push(chunk);
+      if (body.length > BODY_BYTES_MAX)
+        return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
+    }
+    return body.take();
+  } catch (error) {
+    return proxyError(500, `failed to read request body: ${messageOf(error)}`);
   }
 }
 
@@ -137,19 +149,6 @@ function outboundOf(
 function pathOf(url: string): string {
   const rest = url.replace(/^[^:]+:\/\/[^/?]*/, "");
   return rest.startsWith("/") ? rest : `/${rest}`;
-}
-
-/** The signal aborts if the client disconnects before its response is complete. */
-function watchDisconnect(outgoing: ServerResponse): {
-  readonly signal: AbortSignal;
-  readonly remote: string;
-} {
-  const controller = new AbortController();
-  const { remoteAddress = "", remotePort = "" } = outgoing.req.socket;
-  outgoing.once("close", () => {
-    if (!outgoing.writableFinished) controller.abort();
-  });
-  return { signal: controller.signal, remote: joinHostPort(remoteAddress, remotePort) };
 }
 
 /** Sends the headers at once and streams the body. Resolves even if the transfer fails. */

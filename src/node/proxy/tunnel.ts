@@ -7,8 +7,8 @@
 import type { Socket } from "node:net";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import type { Endpoints } from "./endpoints.ts";
-import { type Upstream } from "./upstream.ts";
+import { type Endpoints, noResponseText } from "./endpoints.ts";
+import type { Upstream } from "./upstream.ts";
 
 export interface TunnelsOptions {
   readonly endpoints: Pick<Endpoints, "available">;
@@ -58,11 +58,7 @@ export class Tunnels {
         endpoint.fail();
       }
     }
-    const message =
-      available.length === 0
-        ? "zero endpoints currently available"
-        : `unable to get response from ${available.length} endpoint(s)`;
-    this.#info(message);
+    this.#info(noResponseText(available));
     client.destroy();
   }
 }

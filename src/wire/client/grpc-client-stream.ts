@@ -4,7 +4,7 @@ import { unescape as percentDecode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { MessageReader, PREFIX_BYTES } from "../grpc/message-reader.ts";
-import { Code, RpcError } from "../proto/rpc-error.ts";
+import { Code, messageTooLarge, RpcError } from "../proto/rpc-error.ts";
 import type { RpcMethod } from "../proto/rpc-method.ts";
 
 /** The part of a method table entry that a client needs. */
@@ -136,10 +136,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
 
   #checkLength(length: number): boolean {
     const { receiveBytesMax } = this.#limits;
-    if (length > receiveBytesMax) {
-      const message = `grpc: received message larger than max (${length} vs. ${receiveBytesMax})`;
-      this.#finish(new RpcError(Code.resourceExhausted, message));
-    }
+    if (length > receiveBytesMax) this.#finish(messageTooLarge(length, receiveBytesMax));
     return this.#outcome === undefined;
   }
 

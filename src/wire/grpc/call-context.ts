@@ -1,7 +1,9 @@
 /** The metadata, client identity, deadline and cancellation state of a call. */
-import type { Lane } from "#lib/limits/scheduler.ts";
-import type { RpcError } from "../proto/rpc-error.ts";
 
+import type { Lane } from "#lib/limits/scheduler.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { RpcError } from "../proto/rpc-error.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { Stream } from "./http2/stream.ts";
 import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
@@ -32,10 +34,6 @@ export abstract class CallContext extends Stream implements Call {
 
   get isCanceled(): boolean {
     return this.#cancelReason !== undefined;
-  }
-
-  throwIfCanceled(): void {
-    if (this.#cancelReason !== undefined) throw this.#cancelReason;
   }
 
   get signal(): AbortSignal {
@@ -74,7 +72,7 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   /** Aborts the signal and calls the cancel listeners. It must be called at most once. */
-  protected cancel(reason: RpcError, onError: (error: unknown) => void): void {
+  protected cancel(reason: RpcError, logger: Logger): void {
     this.#cancelReason = reason;
     this.#aborter?.abort(reason);
     const listeners = this.#listeners;
@@ -83,7 +81,7 @@ export abstract class CallContext extends Stream implements Call {
       try {
         listener(reason);
       } catch (error) {
-        onError(error);
+        logBug(logger, this.path, error);
       }
     }
   }

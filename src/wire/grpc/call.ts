@@ -5,9 +5,9 @@
 
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { laneOfAddress } from "#lib/limits/scheduler.ts";
-import { logBug } from "#lib/log/log-bug.ts";
 import { joined, type Message } from "../proto/pieces.ts";
-import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import { EMPTY_BYTES } from "../proto/wire.ts";
 import { CallContext } from "./call-context.ts";
 import { type CallHost, type ServedMethod, unknownMethodText } from "./call-host.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
@@ -20,7 +20,7 @@ import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import { percentEncode } from "./percent-encode.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
-import type { Call, Method, PartWriter, ServerStream } from "./service.ts";
+import { type Call, type Method, type PartWriter, SECOND_MESSAGE, type ServerStream } from "./service.ts";
 import { statusOfError } from "./status-of-error.ts";
 import { NO_ROOM } from "./when-room.ts";
 
@@ -39,7 +39,6 @@ const PIECE_BYTES = 256;
 
 const OPEN: readonly string[] = Object.freeze([":status", "200", "content-type", "application/grpc"]);
 const OK: readonly string[] = Object.freeze(["grpc-status", "0"]);
-const CANCELED = new RpcError(Code.canceled, "context canceled");
 
 export class GrpcCall
   extends CallContext
@@ -99,13 +98,11 @@ export class GrpcCall
         this.#startedAt = performance.now();
         served.metrics.started();
       }
-      if (timeoutMs !== undefined) {
-        if (timeoutMs <= 0) {
-          this.expired();
-          return;
-        }
-        this.#host.deadlines.add(this);
+      if (timeoutMs === 0) {
+        this.expired();
+        return;
       }
+      this.#host.deadlines.add(this);
       const address = this.#host.forwardedFor?.(this);
       if (address !== undefined) this.lane = laneOfAddress(address);
       this.#retrySeconds = this.lane.refusal();
@@ -132,8 +129,7 @@ export class GrpcCall
   begins(length: number): boolean {
     const { receiveBytesMax } = this.#host;
     if (length > receiveBytesMax) {
-      const text = `grpc: received message larger than max (${length} vs. ${receiveBytesMax})`;
-      this.#refuse(new RpcError(Code.resourceExhausted, text));
+      this.#refuse(messageTooLarge(length, receiveBytesMax));
       return false;
     }
     // Bytes in the current frame need no window, so this may grant slightly more than necessary.
@@ -161,9 +157,7 @@ export class GrpcCall
     this.#messages.push(message);
     const type = this.#served?.method.type;
     if (this.#messages.length > 1 && (type === "unary" || type === "server_stream")) {
-      this.fail(
-        new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one"),
-      );
+      this.fail(SECOND_MESSAGE);
     } else if (this.#canDeliver) this.#deliverLater();
     return !this.#isHandled;
   }
@@ -184,7 +178,7 @@ export class GrpcCall
   lost(): void {
     if (this.#isHandled) return;
     this.#handled(Code.canceled);
-    this.#lose(CANCELED);
+    this.#lose(RPC_ERRORS.canceled);
   }
 
   expired(): void {
@@ -312,7 +306,7 @@ export class GrpcCall
   /** Calls the handler of a method that takes a single request message. */
   #invoke(method: Exclude<Method, { type: "bidi_stream" }>): void {
     if (this.#isHandled) return;
-    const message = this.#messages.shift() ?? NOTHING;
+    const message = this.#messages.shift() ?? EMPTY_BYTES;
     this.settle();
     if (method.type === "server_stream") {
       this.#guarded(() => method.open(message, this));
@@ -374,8 +368,7 @@ export class GrpcCall
     const [packed] = await Promise.all([compress(whole), before]);
     this.#compressingBytes -= message.length;
     this.connection.compressingBytes -= message.length;
-    const { sender } = this.connection;
-    sender.sendMessage(this, 1, packed);
+    this.connection.sender.sendMessage(this, 1, packed);
     this.connection.scheduleFlush();
     this.drained();
   }
@@ -426,7 +419,7 @@ export class GrpcCall
     if (this.#isDelivering) return;
     const hadMessages = this.#messages.length > 0;
     while (this.#messages.length > 0 && this.#canDeliver) {
-      if (this.lane.takeTurn()) this.#deliver(this.#messages.shift() ?? NOTHING);
+      if (this.lane.takeTurn()) this.#deliver(this.#messages.shift() ?? EMPTY_BYTES);
       else this.#deliverLater();
     }
     if (hadMessages && !this.isClosed) {
@@ -469,30 +462,21 @@ export class GrpcCall
     if (status === NO_ROOM) this.#retrySeconds = 1;
     this.fail(status);
     // The handler of a stream does not know that it has ended, and must release what it holds.
-    if (this.#served?.method.type !== "unary") this.#cancel(status);
+    if (this.#served?.method.type !== "unary") this.cancel(status, this.#host.logger);
   }
 
   /** Resets the stream of a client that reads too slowly. */
   #resetSlowReader(): void {
     this.#handled(Code.resourceExhausted);
     this.reset(ErrorCode.enhanceYourCalm);
-    this.#lose(TOO_MUCH_UNSENT);
+    this.#lose(RPC_ERRORS.sendBufferFull);
   }
 
   #lose(reason: RpcError): void {
     this.out.isOver = true;
-    this.#cancel(reason);
-  }
-
-  #cancel(reason: RpcError): void {
-    this.cancel(reason, (error) => logBug(this.#host.logger, this.path, error));
+    this.cancel(reason, this.#host.logger);
   }
 }
 
-const NOTHING: Uint8Array = new Uint8Array(0);
 const TOO_MUCH_WAITING = new RpcError(Code.resourceExhausted, RPC_ERRORS.tooManyRequests.message);
 const UNEXPECTED_EOF = new RpcError(Code.internal, "unexpected EOF");
-const TOO_MUCH_UNSENT = new RpcError(
-  Code.resourceExhausted,
-  "grpc: the stream's send buffer is full: the client reads too slowly",
-);

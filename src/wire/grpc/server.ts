@@ -7,6 +7,7 @@ import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { RpcType } from "../proto/rpc-method.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { GrpcCall } from "./call.ts";
@@ -18,8 +19,8 @@ import type { KeepaliveTimes } from "./http2/keepalive.ts";
 import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { RefusedRequest } from "./refused-request.ts";
-import { type RequestHead } from "./request-head.ts";
-import type { Call, Methods, MethodType } from "./service.ts";
+import type { RequestHead } from "./request-head.ts";
+import type { Call, Methods } from "./service.ts";
 
 /** Bounds on what a client can make the server keep. */
 export interface GrpcLimits {
@@ -42,7 +43,7 @@ export interface GrpcServerOptions {
   /** Handles HTTP/2 requests that are not gRPC. */
   readonly fallback: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
   /** Called once for each method. */
-  readonly metrics?: (path: string, type: MethodType) => MethodMetrics;
+  readonly metrics?: (path: string, type: RpcType) => MethodMetrics;
   readonly logger: Logger;
 }
 

@@ -78,9 +78,6 @@ export interface ServerStream<Request, Response> {
   fail(error: RpcError): void;
 }
 
-/** The names that grpc-go's Prometheus metrics use. */
-export type MethodType = "unary" | "server_stream" | "bidi_stream";
-
 /** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
   readonly type: "unary";
@@ -127,6 +124,7 @@ export function unary<Request, Response>(
     return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
   };
   const sizeOf = (request: Request, length: number): number => length + (estimate?.(request) ?? lastBytes);
+  // A closure inside `answer` would be allocated for every call.
   const runLater = (request: Request, length: number, call: Call): Message | Promise<Message> =>
     whenRoom(
       call,
@@ -235,8 +233,13 @@ function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
   }
 }
 
+export const SECOND_MESSAGE: RpcError = new RpcError(
+  Code.internal,
+  "grpc: received a second message, but the method accepts only one",
+);
+
 function decodesNothing(): never {
-  throw new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one");
+  throw SECOND_MESSAGE;
 }
 
 /** Waits for a method's answer, and joins its pieces in the caller's lane. */

@@ -3,7 +3,7 @@
  * field, except that `prevExist` and `refresh` may be unset. Pure.
  */
 
-import type { Request, RequestMethod } from "./request.ts";
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "./request.ts";
 import { Slab } from "./slab.ts";
 import { Reader, Writer } from "./wire.ts";
 
@@ -38,100 +38,68 @@ export function encodeRequest(request: Request): Uint8Array {
 /** Absent fields are zero, empty or unset. @throws RefusedError malformed_message */
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new Reader(bytes, "v2 request");
-  let id = 0n;
-  let method = "";
-  let path = "";
-  let val = "";
-  let dir = false;
-  let prevValue = "";
-  let prevIndex = 0;
-  let prevExist: boolean | undefined;
-  let expiration = 0n;
-  let wait = false;
-  let since = 0;
-  let recursive = false;
-  let sorted = false;
-  let quorum = false;
-  let time = 0n;
-  let stream = false;
-  let refresh: boolean | undefined;
+  const request = { ...BLANK };
   while (reader.next()) {
     switch (reader.field) {
       case 1:
-        id = reader.uint64();
+        request.id = reader.uint64();
         break;
       case 2:
-        method = reader.wellFormed();
+        request.method = reader.wellFormed();
         break;
       case 3:
-        path = reader.wellFormed();
+        request.path = reader.wellFormed();
         break;
       case 4:
-        val = reader.wellFormed();
+        request.val = reader.wellFormed();
         break;
       case 5:
-        dir = reader.bool();
+        request.dir = reader.bool();
         break;
       case 6:
-        prevValue = reader.wellFormed();
+        request.prevValue = reader.wellFormed();
         break;
       case 7:
-        prevIndex = reader.uint();
+        request.prevIndex = reader.uint();
         break;
       case 8:
-        prevExist = reader.bool();
+        request.prevExist = reader.bool();
         break;
       case 9:
-        expiration = reader.int64();
+        request.expiration = reader.int64();
         break;
       case 10:
-        wait = reader.bool();
+        request.wait = reader.bool();
         break;
       case 11:
-        since = reader.uint();
+        request.since = reader.uint();
         break;
       case 12:
-        recursive = reader.bool();
+        request.recursive = reader.bool();
         break;
       case 13:
-        sorted = reader.bool();
+        request.sorted = reader.bool();
         break;
       case 14:
-        quorum = reader.bool();
+        request.quorum = reader.bool();
         break;
       case 15:
-        time = reader.int64();
+        request.time = reader.int64();
         break;
       case 16:
-        stream = reader.bool();
+        request.stream = reader.bool();
         break;
       case 17:
-        refresh = reader.bool();
+        request.refresh = reader.bool();
         break;
       default:
         reader.skip();
     }
   }
-  if (!isMethod(method)) throw reader.refused(`unknown method ${JSON.stringify(method)}`);
-  return {
-    id,
-    method,
-    path,
-    val,
-    dir,
-    prevValue,
-    prevIndex,
-    prevExist,
-    expiration,
-    wait,
-    since,
-    recursive,
-    sorted,
-    quorum,
-    time,
-    stream,
-    refresh,
-  };
+  if (!isRequest(request)) throw reader.refused(`unknown method ${JSON.stringify(request.method)}`);
+  return request;
 }
 
-const isMethod = (text: string): text is RequestMethod => METHODS.includes(text);
+const BLANK = { id: 0n, method: "", path: "", ...EMPTY_REQUEST };
+
+const isRequest = (request: typeof BLANK): request is Request => METHODS.includes(request.method);

@@ -69,6 +69,7 @@ const TEXTS = {
   },
   resourceExhausted: {
     noSpace: "etcdserver: mvcc: database space exceeded",
+    sendBufferFull: "grpc: the stream's send buffer is full: the client reads too slowly",
   },
   failedPrecondition: {
     leaseExists: "etcdserver: lease already exists",
@@ -77,7 +78,6 @@ const TEXTS = {
     memberNotLearner: "etcdserver: can only promote a learner member",
     learnerNotReady: "etcdserver: can only promote a learner member which is in sync with leader",
     tooManyLearners: "etcdserver: too many learner members in cluster",
-    clusterIdMismatch: "etcdserver: cluster ID mismatch",
     rootUserNotExist: "etcdserver: root user does not exist",
     rootRoleNotExist: "etcdserver: root user does not have root role",
     userAlreadyExist: "etcdserver: user name already exists",
@@ -120,7 +120,7 @@ const TEXTS = {
     invalidAuthToken: "etcdserver: invalid auth token",
   },
   canceled: {
-    watchCanceled: "etcdserver: watch canceled",
+    canceled: "context canceled",
     requestCanceled: "etcdserver: request canceled",
   },
   // etcd fails to map these to specific codes, and clients now expect that.
@@ -150,6 +150,14 @@ export const RPC_ERRORS: Readonly<Record<RpcErrorName, RpcError>> = Object.fromE
     Object.entries(texts).map(([name, text]) => [name, new RpcError(Code[code as keyof Texts], text)]),
   ),
 ) as Record<RpcErrorName, RpcError>;
+
+/** grpc-go's error for a received message above the limit. Both sizes are in bytes. */
+export function messageTooLarge(bytes: number, bytesMax: number): RpcError {
+  return new RpcError(
+    Code.resourceExhausted,
+    `grpc: received message larger than max (${bytes} vs. ${bytesMax})`,
+  );
+}
 
 /** The errors that etcd 3.6 changed from Unavailable. Its clients leave a learner only on the new code. */
 const SINCE_36: ReadonlyMap<RpcError, RpcError> = new Map(

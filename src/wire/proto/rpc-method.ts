@@ -1,5 +1,6 @@
 /** The type of the generated method table, which servers and clients share. Pure. */
 
+/** The names that grpc-go's Prometheus metrics use. */
 export type RpcType = "unary" | "server_stream" | "bidi_stream";
 
 /** The properties of a method that do not depend on its message types. */

@@ -1,61 +1,34 @@
 /** The types of the v3 requests in the Raft log and of their responses, keyed by InternalRaftRequest field. Pure. */
 import type { EmptyResponse, InternalRaftRequest } from "./gen/raft-internal.ts";
-import type {
-  AlarmResponse,
-  AuthDisableResponse,
-  AuthEnableResponse,
-  AuthenticateResponse,
-  AuthRoleAddResponse,
-  AuthRoleDeleteResponse,
-  AuthRoleGetResponse,
-  AuthRoleGrantPermissionResponse,
-  AuthRoleListResponse,
-  AuthRoleRevokePermissionResponse,
-  AuthStatusResponse,
-  AuthUserAddResponse,
-  AuthUserChangePasswordResponse,
-  AuthUserDeleteResponse,
-  AuthUserGetResponse,
-  AuthUserGrantRoleResponse,
-  AuthUserListResponse,
-  AuthUserRevokeRoleResponse,
-  CompactionResponse,
-  DeleteRangeResponse,
-  LeaseCheckpointResponse,
-  LeaseGrantResponse,
-  LeaseRevokeResponse,
-  PutResponse,
-  RangeResponse,
-  TxnResponse,
-} from "./gen/rpc.ts";
+import type * as rpc from "./gen/rpc.ts";
 
 export interface V3Responses {
-  readonly range: RangeResponse;
-  readonly put: PutResponse;
-  readonly deleteRange: DeleteRangeResponse;
-  readonly txn: TxnResponse;
-  readonly compaction: CompactionResponse;
-  readonly leaseGrant: LeaseGrantResponse;
-  readonly leaseRevoke: LeaseRevokeResponse;
-  readonly alarm: AlarmResponse;
-  readonly leaseCheckpoint: LeaseCheckpointResponse;
-  readonly authEnable: AuthEnableResponse;
-  readonly authDisable: AuthDisableResponse;
-  readonly authStatus: AuthStatusResponse;
-  readonly authenticate: AuthenticateResponse;
-  readonly authUserAdd: AuthUserAddResponse;
-  readonly authUserDelete: AuthUserDeleteResponse;
-  readonly authUserGet: AuthUserGetResponse;
-  readonly authUserChangePassword: AuthUserChangePasswordResponse;
-  readonly authUserGrantRole: AuthUserGrantRoleResponse;
-  readonly authUserRevokeRole: AuthUserRevokeRoleResponse;
-  readonly authUserList: AuthUserListResponse;
-  readonly authRoleList: AuthRoleListResponse;
-  readonly authRoleAdd: AuthRoleAddResponse;
-  readonly authRoleDelete: AuthRoleDeleteResponse;
-  readonly authRoleGet: AuthRoleGetResponse;
-  readonly authRoleGrantPermission: AuthRoleGrantPermissionResponse;
-  readonly authRoleRevokePermission: AuthRoleRevokePermissionResponse;
+  readonly range: rpc.RangeResponse;
+  readonly put: rpc.PutResponse;
+  readonly deleteRange: rpc.DeleteRangeResponse;
+  readonly txn: rpc.TxnResponse;
+  readonly compaction: rpc.CompactionResponse;
+  readonly leaseGrant: rpc.LeaseGrantResponse;
+  readonly leaseRevoke: rpc.LeaseRevokeResponse;
+  readonly alarm: rpc.AlarmResponse;
+  readonly leaseCheckpoint: rpc.LeaseCheckpointResponse;
+  readonly authEnable: rpc.AuthEnableResponse;
+  readonly authDisable: rpc.AuthDisableResponse;
+  readonly authStatus: rpc.AuthStatusResponse;
+  readonly authenticate: rpc.AuthenticateResponse;
+  readonly authUserAdd: rpc.AuthUserAddResponse;
+  readonly authUserDelete: rpc.AuthUserDeleteResponse;
+  readonly authUserGet: rpc.AuthUserGetResponse;
+  readonly authUserChangePassword: rpc.AuthUserChangePasswordResponse;
+  readonly authUserGrantRole: rpc.AuthUserGrantRoleResponse;
+  readonly authUserRevokeRole: rpc.AuthUserRevokeRoleResponse;
+  readonly authUserList: rpc.AuthUserListResponse;
+  readonly authRoleList: rpc.AuthRoleListResponse;
+  readonly authRoleAdd: rpc.AuthRoleAddResponse;
+  readonly authRoleDelete: rpc.AuthRoleDeleteResponse;
+  readonly authRoleGet: rpc.AuthRoleGetResponse;
+  readonly authRoleGrantPermission: rpc.AuthRoleGrantPermissionResponse;
+  readonly authRoleRevokePermission: rpc.AuthRoleRevokePermissionResponse;
   readonly clusterVersionSet: EmptyResponse;
   readonly clusterMemberAttrSet: EmptyResponse;
   readonly downgradeInfoSet: EmptyResponse;

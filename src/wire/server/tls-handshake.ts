@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "#lib/errors.ts";
-import { joinHostPort } from "#lib/host-port.ts";
+import { remoteOf } from "#lib/host-port.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { nodeTls } from "#lib/node-tls.ts";
@@ -133,9 +133,4 @@ const ignore = (): void => undefined;
  */
 export function rawOf(socket: Socket): Socket {
   return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;
-}
-
-function remoteOf({ remoteAddress, remotePort }: Socket): string {
-  if (remoteAddress === undefined) return "";
-  return joinHostPort(remoteAddress, remotePort ?? 0);
 }

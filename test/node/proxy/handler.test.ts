@@ -1,7 +1,7 @@
 /** The proxy's own responses, and those that it relays. */
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { BODY_BYTES_MAX } from "#node/proxy/body.ts";
+import { BODY_BYTES_MAX } from "#node/proxy/reverse.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { deadUrl, exchange, openMember, openProxy, type TestProxy } from "./support.ts";
 

@@ -1,15 +1,12 @@
-/** The handlers' view of an HTTP/1.1 or HTTP/2 request. */
+/** The handlers' view of a request. The gRPC server passes HTTP/2 requests on as HTTP/1.1. */
 
 import type { IncomingMessage } from "node:http";
-import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { type Lane, laneOf } from "#lib/limits/scheduler.ts";
 import { commonNameOf } from "#wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
-
-export type Incoming = IncomingMessage | Http2ServerRequest;
 
 export interface ApiRequest {
   readonly method: string;
@@ -51,9 +48,9 @@ export class IncomingRequest implements ApiRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
-  readonly #incoming: Incoming;
+  readonly #incoming: IncomingMessage;
 
-  constructor(incoming: Incoming, path = "", query = "") {
+  constructor(incoming: IncomingMessage, path = "", query = "") {
     this.method = incoming.method ?? "GET";
     this.path = path;
     this.query = query;
@@ -135,13 +132,7 @@ export function readJsonBody(request: ApiRequest): Promise<Buffer | undefined> {
   });
 }
 
-/** Returns the requested host and port from `:authority` (HTTP/2) or `Host`. */
-export function hostOf({ headers }: Incoming): string {
-  const authority = headers[":authority"];
-  return typeof authority === "string" ? authority : (headers.host ?? "");
-}
-
-/** With HTTP/2 the socket is a proxy object, so this tests a property instead of the class. */
+/** The socket of an HTTP/2 request is a stand-in, so this tests a property instead of the class. */
 export function isEncrypted(socket: Socket | TLSSocket): socket is TLSSocket {
   return "encrypted" in socket && socket.encrypted;
 }

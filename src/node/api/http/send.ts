@@ -1,30 +1,26 @@
 /** Sends responses with the framing and the implicit headers of Go's server. */
-import type { ServerResponse } from "node:http";
-import type { Http2ServerResponse } from "node:http2";
-import type { Writable } from "node:stream";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Registry } from "prom-client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
-import { type Account, accountOf } from "#lib/limits/slow-client-budget.ts";
-import type { Incoming } from "./request.ts";
+import type { Account } from "#lib/limits/slow-client-budget.ts";
+import { metricsText } from "#lib/metrics.ts";
+import { muxPath, type RequestTarget } from "./go-path.ts";
 import {
   type ApiResponse,
   type HeaderList,
   type LongResponse,
   plainError,
+  redirect,
   type StreamResponse,
 } from "./response.ts";
-
-export type Outgoing = ServerResponse | Http2ServerResponse;
-
-/** Avoids `instanceof`, which would make every member load node:http2. */
-const isHttp2 = (outgoing: Outgoing): outgoing is Http2ServerResponse => "stream" in outgoing;
 
 /** Go's server sets Content-Length if the body fits its buffer of this many bytes, and uses chunks otherwise. */
 const KNOWN_LENGTH_MAX = 2048;
 
 /** @param extra Headers that are added to every response. */
-export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: HeaderList): void {
+export function sendResponse(outgoing: ServerResponse, response: ApiResponse, extra: HeaderList): void {
   const { status, headers, body } = response;
   const bytes = Buffer.byteLength(body);
   const isHead = outgoing.req.method === "HEAD";
@@ -39,44 +35,33 @@ export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: H
 }
 
 /** Sends the pieces one by one, in the client's lane and as fast as it reads. */
-export function sendLong(outgoing: Outgoing, response: LongResponse, extra: HeaderList): void {
+export function sendLong(outgoing: ServerResponse, response: LongResponse, extra: HeaderList): void {
   writeHead(outgoing, response.status, [...extra, ...response.headers]);
-  const body: Writable = outgoing;
   if (outgoing.req.method === "HEAD") {
-    body.end();
+    outgoing.end();
     return;
   }
   chargeHeldBytes(outgoing, response);
-  let isGone = false;
-  body.once("close", () => {
-    isGone = true;
-  });
   const next = (): void => laneOf(outgoing.req).later(step);
   const step = (): void => {
-    if (isGone) return;
+    if (outgoing.destroyed) return;
     const piece = response.pieces.next();
-    if (piece.done === true) body.end();
-    else if (piece.value === "" || body.write(piece.value)) next();
-    else body.once("drain", next);
+    if (piece.done === true) outgoing.end();
+    else if (piece.value === "" || outgoing.write(piece.value)) next();
+    else outgoing.once("drain", next);
   };
   next();
 }
 
 /** Sends the headers immediately and then starts the stream. */
-export function sendStream(outgoing: Outgoing, response: StreamResponse, extra: HeaderList): void {
+export function sendStream(outgoing: ServerResponse, response: StreamResponse, extra: HeaderList): void {
   writeHead(outgoing, 200, [...extra, ...response.headers]);
-  // HTTP/2 has already sent them.
-  if (!isHttp2(outgoing)) outgoing.flushHeaders();
-  const body: Writable = outgoing;
+  outgoing.flushHeaders();
   chargeHeldBytes(outgoing, response);
   const stop = response.start({
-    write: (text) => body.write(text),
-    end: (text) => {
-      body.end(text);
-    },
-    onDrained: (drained) => {
-      body.on("drain", drained);
-    },
+    write: (text) => outgoing.write(text),
+    end: (text) => void outgoing.end(text),
+    onDrained: (drained) => void outgoing.on("drain", drained),
   });
   whenClosed(outgoing, stop);
 }
@@ -85,7 +70,7 @@ export function sendStream(outgoing: Outgoing, response: StreamResponse, extra: 
  * Runs `work` when the client has room for a response of `bytes`, which stay reserved until the response ends.
  * A client that has too many waiting requests gets 429 instead.
  */
-export function whenRoom(outgoing: Outgoing, bytes: number, extra: HeaderList, work: () => void): void {
+export function whenRoom(outgoing: ServerResponse, bytes: number, extra: HeaderList, work: () => void): void {
   const account = bytes < TINY_BYTES ? undefined : accountOfRequest(outgoing.req);
   if (account === undefined) {
     work();
@@ -101,46 +86,51 @@ export function whenRoom(outgoing: Outgoing, bytes: number, extra: HeaderList, w
   whenClosed(outgoing, () => reservation.release());
 }
 
-export function accountOfRequest(incoming: Incoming): Account | undefined {
-  return "stream" in incoming ? accountOf(incoming.stream) : Http1Meter.of(incoming.socket)?.account;
+/** Undefined for a connection outside the slow-client budget. */
+export function accountOfRequest({ socket }: IncomingMessage): Account | undefined {
+  return Http1Meter.of(socket)?.account;
 }
 
-function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongResponse | StreamResponse): void {
+function chargeHeldBytes({ req }: ServerResponse, { heldBytes }: LongResponse | StreamResponse): void {
   const meter = Http1Meter.of(req.socket);
   if (meter !== undefined) meter.heldBytes = heldBytes;
 }
 
 /** Calls back when the response is complete or the client is gone, immediately if that has already happened. */
-export function whenClosed(outgoing: Outgoing, then: () => void): void {
-  if (isHttp2(outgoing) ? outgoing.stream.destroyed : outgoing.destroyed) then();
+export function whenClosed(outgoing: ServerResponse, then: () => void): void {
+  if (outgoing.destroyed) then();
   else outgoing.once("close", then);
 }
 
 /** Writes the status and headers like Go's server. */
-export function writeHead(outgoing: Outgoing, status: number, headers: readonly string[]): void {
-  if (isHttp2(outgoing)) {
-    // HTTP/2 forbids the Connection header (RFC 9113 §8.2.2).
-    const at = headers.indexOf("Connection");
-    const allowed = at === -1 ? headers : headers.toSpliced(at, 2);
-    outgoing.writeHead(status, allowed as unknown as string[]);
-    return;
-  }
+export function writeHead(outgoing: ServerResponse, status: number, headers: readonly string[]): void {
   // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
   if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
   outgoing.writeHead(status, headers as unknown as string[]);
 }
 
 /** Sends the response of Go's server to a request that it cannot parse. */
-export function sendBadRequest(outgoing: Outgoing): void {
-  if (isHttp2(outgoing)) {
-    outgoing.writeHead(400);
-    outgoing.end();
-    return;
-  }
+export function sendBadRequest(outgoing: ServerResponse): void {
   const body = "400 Bad Request";
   outgoing.sendDate = false;
   // Closing the connection marks the end of the body.
   outgoing.removeHeader("Transfer-Encoding");
   outgoing.writeHead(400, ["Content-Type", "text/plain; charset=utf-8", "Connection", "close"]);
   outgoing.end(body);
+}
+
+/** @returns Whether a redirect to the cleaned path was sent, as Go's `ServeMux` does. */
+export function redirectIfUnclean(
+  outgoing: ServerResponse,
+  { path, query }: RequestTarget,
+  extra: HeaderList,
+): boolean {
+  const clean = muxPath(path);
+  if (clean !== path) sendResponse(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
+  return clean !== path;
+}
+
+/** The page at `/metrics`, for any method. */
+export async function metricsResponse(registry: Registry): Promise<ApiResponse> {
+  return { status: 200, headers: ["Content-Type", registry.contentType], body: await metricsText(registry) };
 }

@@ -1,9 +1,9 @@
 /** Loads the web UI at its first request, so that a node does not pay for it at start-up. */
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { loadLate } from "#lib/load-late.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import type { Incoming } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
-import { type Outgoing, sendResponse } from "../http/send.ts";
+import { sendResponse } from "../http/send.ts";
 import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
@@ -29,7 +29,12 @@ export class LazyUi {
   }
 
   /** @param v2 Undefined if the v2 API is disabled. @param extra Headers that are added to every response. */
-  handle(incoming: Incoming, outgoing: Outgoing, v2: V2Access | undefined, extra: HeaderList): void {
+  handle(
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+    v2: V2Access | undefined,
+    extra: HeaderList,
+  ): void {
     if ((incoming.url ?? "").length > URL_LENGTH_MAX) {
       sendResponse(
         outgoing,

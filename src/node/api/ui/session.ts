@@ -2,8 +2,10 @@
  * Identifies the user of a page by a v3 auth token in a cookie. The node stores no sessions, and the token expires like
  * any other.
  */
+
 import type { IncomingMessage } from "node:http";
-import { hostOf, IncomingRequest, isEncrypted } from "../http/request.ts";
+import { unescape } from "node:querystring";
+import { IncomingRequest, isEncrypted } from "../http/request.ts";
 
 export interface UiSession {
   /** The user name, or "" for an anonymous user. */
@@ -18,7 +20,7 @@ export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSessi
   const [commonName] = new IncomingRequest(incoming).certificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
   const value = pairs.find((pair) => pair.startsWith(`${nameOf(clusterId)}=`))?.split("=")[1] ?? "";
-  const [user = "", token] = value.split(":").map(decoded);
+  const [user = "", token] = value.split(":").map((text) => unescape(text));
   return token === undefined || token === ""
     ? { user: commonName ?? "", token: undefined, commonName }
     : { user, token, commonName };
@@ -40,17 +42,9 @@ export function sessionCookie(
 
 const nameOf = (clusterId: bigint): string => `quorate-${clusterId.toString(16)}`;
 
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return "";
-  }
-}
-
 /** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
 export function isSameOrigin(incoming: IncomingMessage): boolean {
   const { origin = "" } = incoming.headers;
-  const own = `http://${hostOf(incoming)}`;
+  const own = `http://${incoming.headers.host ?? ""}`;
   return URL.canParse(origin) && URL.canParse(own) && new URL(origin).host === new URL(own).host;
 }

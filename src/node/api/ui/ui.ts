@@ -1,8 +1,10 @@
 /** The routes under `/ui/`: URLs, forms and sign-in. The APIs perform and authorize every access to keys. */
 
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
+import { remoteOf } from "#lib/host-port.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -18,8 +20,7 @@ import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { type Link, type Page, pageResponse, rootOf } from "#wire/web/page.ts";
 import { parseForm } from "#wire/web/parse-form.ts";
 import { banner } from "#wire/web/status.ts";
-import { type Incoming, IncomingRequest } from "../http/request.ts";
-import type { Outgoing } from "../http/send.ts";
+import { IncomingRequest } from "../http/request.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
@@ -89,7 +90,7 @@ export class Ui {
     this.#listener = getRequestListener(this.#routes().fetch);
   }
 
-  handle(incoming: Incoming, outgoing: Outgoing): void {
+  handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     void this.#listener(incoming, outgoing);
   }
 
@@ -185,11 +186,10 @@ export class Ui {
   }
 
   #clientOf(c: UiContext, session: UiSession): InProcessClient {
-    const { remoteAddress = "", remotePort } = c.env.incoming.socket;
     return new InProcessClient(this.#options, {
       token: session.token,
       commonName: session.commonName,
-      remoteAddress: `${remoteAddress}:${remotePort}`,
+      remoteAddress: remoteOf(c.env.incoming.socket),
       lane: laneOf(c.env.incoming),
     });
   }

@@ -1,7 +1,6 @@
 /** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
 import { formatGoDuration } from "#lib/go/duration.ts";
-import type { Lane } from "#lib/limits/scheduler.ts";
 import type { Event, NodeView } from "#node/state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
 import { muxPath } from "../http/go-path.ts";
@@ -16,7 +15,6 @@ import { previewOf } from "./value-text.ts";
 export interface V2Access {
   readonly authorizer: Authorizer;
   readonly keys: KeysHandler;
-  readonly lane: Lane;
 }
 
 /**
@@ -96,7 +94,7 @@ export class V2Keys implements Keys {
       throw unauthorized(this.#request);
     const found = this.#node.store.open(USERS_ROOT + key, false, true, nowNanoseconds());
     if (!(found instanceof V2Error)) {
-      if (found.listing !== undefined) await this.#v2.lane.inSlices(found.listing.rest);
+      if (found.listing !== undefined) await this.#request.lane.inSlices(found.listing.rest);
       return found;
     }
     if (found.name === "keyNotFound") return undefined;
@@ -119,14 +117,12 @@ function withCredentials(request: ApiRequest, method: string, path = "", query =
 
 function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: number; body: string }> {
   return new Promise((resolve, reject) => {
-    keys.handle(
-      request,
-      (response) => {
-        if ("body" in response) resolve(response);
-        else reject(new Error("a v2 write returned a directory listing"));
-      },
-      reject,
-    );
+    keys.handle(request, {
+      send: (response) =>
+        "body" in response ? resolve(response) : reject(new Error("a v2 write returned a directory listing")),
+      fail: reject,
+      whenRoom: (_bytes, work) => work(),
+    });
   });
 }
 

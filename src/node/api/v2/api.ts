@@ -3,25 +3,22 @@
  * path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
  */
 
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Registry } from "prom-client";
-import { laneOf } from "#lib/limits/scheduler.ts";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import { metricsText } from "#lib/metrics.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { wantedBy } from "#wire/web/accept.ts";
-import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
+import { parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {
   type ApiRequest,
   BodyLostError,
   type Handler,
-  hostOf,
-  type Incoming,
   IncomingRequest,
   isEncrypted,
 } from "../http/request.ts";
@@ -40,7 +37,8 @@ import {
   textResponse,
 } from "../http/response.ts";
 import {
-  type Outgoing,
+  metricsResponse,
+  redirectIfUnclean,
   sendBadRequest,
   sendLong,
   sendResponse,
@@ -62,8 +60,7 @@ import { createLogLevel } from "./log-level.ts";
 import { MembersHandler } from "./members.ts";
 import type { NodePort } from "./node-port.ts";
 
-/** A listener for `node:http`, `node:https` and the compatibility API of `node:http2`. */
-export type RequestListener = (incoming: Incoming, outgoing: Outgoing) => void;
+type RequestListener = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 export interface V2ApiOptions {
   readonly node: NodePort;
@@ -100,7 +97,7 @@ export class V2Api {
   readonly #keys: KeysHandler | undefined;
   readonly #clientRouter: RegExpRouter<Handler>;
   readonly #metricsRouter: RegExpRouter<Handler>;
-  readonly #streams = new Set<Outgoing>();
+  readonly #streams = new Set<ServerResponse>();
   #isClosed = false;
 
   constructor(options: V2ApiOptions) {
@@ -124,10 +121,10 @@ export class V2Api {
     const apiRoutes: Routes = enableV2
       ? [["/health", createHealth(v2Probe(node), health)], ...v2Routes(node, store, authorizer, logger)]
       : [...v3Health, ["/v2/*", createV2Disabled(logger)]];
-    this.#metricsRouter = routerOf([["/metrics", createMetrics(registry)], ...v3Health]);
+    this.#metricsRouter = routerOf([["/metrics", () => metricsResponse(registry)], ...v3Health]);
     this.#clientRouter = routerOf([
       ["/version", createVersion(node)],
-      ["/metrics", createMetrics(registry)],
+      ["/metrics", () => metricsResponse(registry)],
       ["/config/local/log", createLogLevel(options.setLogLevel, logger)],
       ...apiRoutes,
     ]);
@@ -142,7 +139,7 @@ export class V2Api {
       return;
     }
     if (!isEncrypted(incoming.socket)) {
-      const host = target.host ?? hostOf(incoming);
+      const host = target.host ?? incoming.headers.host ?? "";
       const refusal = this.#access.refuseHost(host);
       if (refusal !== undefined) {
         this.#warnOfHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
@@ -187,8 +184,8 @@ export class V2Api {
   }
 
   #routeClient(
-    incoming: Incoming,
-    outgoing: Outgoing,
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
     { path, query }: RequestTarget,
     extra: HeaderList,
   ): void {
@@ -200,14 +197,13 @@ export class V2Api {
     const keys = this.#keys;
     const request = new IncomingRequest(incoming, path, query);
     if (keys !== undefined && isKeyPath(path)) {
-      keys.handle(
-        request,
-        (response) => this.#send(outgoing, response, extra),
-        (error) => this.#fail(outgoing, error),
-        (bytes, work) => whenRoom(outgoing, bytes, extra, work),
-      );
+      keys.handle(request, {
+        send: (response) => this.#send(outgoing, response, extra),
+        fail: (error) => this.#fail(outgoing, error),
+        whenRoom: (bytes, work) => whenRoom(outgoing, bytes, extra, work),
+      });
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
-      const v2 = keys && { authorizer: this.#authorizer, keys, lane: laneOf(incoming) };
+      const v2 = keys && { authorizer: this.#authorizer, keys };
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
       else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
     } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
@@ -219,7 +215,12 @@ export class V2Api {
     } else this.#route(this.#clientRouter, request, outgoing, extra);
   }
 
-  #route(router: RegExpRouter<Handler>, request: ApiRequest, outgoing: Outgoing, extra: HeaderList): void {
+  #route(
+    router: RegExpRouter<Handler>,
+    request: ApiRequest,
+    outgoing: ServerResponse,
+    extra: HeaderList,
+  ): void {
     const [[match]] = router.match("ALL", request.path);
     const response = match === undefined ? notFound() : match[0](request);
     if (response instanceof Promise)
@@ -229,7 +230,11 @@ export class V2Api {
     else sendResponse(outgoing, response, extra);
   }
 
-  #send(outgoing: Outgoing, response: ApiResponse | LongResponse | StreamResponse, extra: HeaderList): void {
+  #send(
+    outgoing: ServerResponse,
+    response: ApiResponse | LongResponse | StreamResponse,
+    extra: HeaderList,
+  ): void {
     if ("start" in response) {
       this.#streams.add(outgoing);
       whenClosed(outgoing, () => this.#streams.delete(outgoing));
@@ -240,7 +245,7 @@ export class V2Api {
     else sendResponse(outgoing, response, extra);
   }
 
-  #fail(outgoing: Outgoing, error: unknown): void {
+  #fail(outgoing: ServerResponse, error: unknown): void {
     if (error instanceof BodyLostError) outgoing.destroy();
     else failRequest(this.#logger, outgoing, error);
   }
@@ -257,7 +262,7 @@ export class V2Api {
   }
 
   /** The pieces of a long response are generated in later turns of the event loop. */
-  *#guardedPieces(outgoing: Outgoing, { pieces }: LongResponse): Generator<string, void, void> {
+  *#guardedPieces(outgoing: ServerResponse, { pieces }: LongResponse): Generator<string, void, void> {
     try {
       yield* { [Symbol.iterator]: () => pieces };
     } catch (error) {
@@ -277,7 +282,7 @@ function routerOf(routes: Routes): RegExpRouter<Handler> {
 /** Source: etcd `server/etcdserver/api/v2http/client.go`. */
 function v2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
   const members = new MembersHandler(node, authorizer, logger);
-  const auth = new AuthRoutes({ store, authorizer, clusterId: node.clusterId, logger });
+  const auth = new AuthRoutes(store, authorizer, node.clusterId, logger);
   return [
     ["/v2/members/*", (request) => members.handle(request)],
     ["/v2/machines", createMachines(node)],
@@ -288,21 +293,6 @@ function v2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, lo
     ["/v2/auth/roles/*", (request) => auth.records("roles", request)],
     ["/v2/auth/enable", (request) => auth.enable(request)],
   ];
-}
-
-/** @returns Whether a redirect to the cleaned path was sent. */
-function redirectIfUnclean(outgoing: Outgoing, { path, query }: RequestTarget, extra: HeaderList): boolean {
-  const clean = muxPath(path);
-  if (clean !== path) sendResponse(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
-  return clean !== path;
-}
-
-function createMetrics(registry: Registry): Handler {
-  return async () => ({
-    status: 200,
-    headers: ["Content-Type", registry.contentType],
-    body: await metricsText(registry),
-  });
 }
 
 /** Source: etcd `server/etcdserver/api/etcdhttp/version.go`. */

@@ -57,28 +57,28 @@ export function v2Probe(node: NodePort): Probe {
       return node.linearize(PROBE_MS);
     }
   };
-  return () => reasonOf("QGET", read());
+  return () => reasonOf("QGET ERROR:", read());
 }
 
 /** Does a linearizable read. With `serializable`, the probe always succeeds. */
 export function rangeProbe(node: NodePort): Probe {
-  return async (serializable) => (serializable ? undefined : reasonOf("RANGE", node.linearize()));
+  return async (serializable) => (serializable ? undefined : reasonOf("RANGE ERROR:", node.linearize()));
 }
 
-async function reasonOf(operation: string, reading: Promise<unknown>): Promise<string | undefined> {
+async function reasonOf(prefix: string, reading: Promise<unknown>): Promise<string | undefined> {
   try {
     await reading;
     return undefined;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return `${operation} ERROR:${error.message}`;
+    return prefix + error.message;
   }
 }
 
 // ---- /livez, /readyz
 
-/** Resolves to the reason for a failure, or to undefined. */
-type Check = () => Promise<string | undefined>;
+/** Returns the reason for a failure, or undefined. */
+type Check = () => string | undefined | Promise<string | undefined>;
 
 const CHECKS = {
   livez: ["serializable_read"],
@@ -93,19 +93,10 @@ export function createHealthChecks({
   logger,
 }: HttpHealthOptions): ReadonlyMap<string, Handler> {
   const checks: Readonly<Record<CheckName, Check>> = {
-    data_corruption: () =>
-      Promise.resolve(node.alarms.includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined),
-    serializable_read: () => Promise.resolve(undefined),
-    linearizable_read: async () => {
-      try {
-        await node.linearize();
-        return undefined;
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        return error.message;
-      }
-    },
-    non_learner: () => Promise.resolve(isLearner(node) ? "not supported for learner" : undefined),
+    data_corruption: () => (node.alarms.includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined),
+    serializable_read: () => undefined,
+    linearizable_read: () => reasonOf("", node.linearize()),
+    non_learner: () => (isLearner(node) ? "not supported for learner" : undefined),
   };
 
   const serve =

@@ -43,12 +43,14 @@ export interface KeysOptions {
   readonly logger: Logger;
 }
 
-type KeysResponse = ApiResponse | LongResponse | StreamResponse;
-type Send = (response: KeysResponse) => void;
-/** Takes a BodyLostError or an unexpected exception. */
-type Fail = (error: unknown) => void;
-/** Runs work when the client has room for a response of this size. */
-type WhenRoom = (bytes: number, work: () => void) => void;
+/** Takes the outcome of a request. Callbacks are faster here than a promise for every step. */
+export interface KeysReply {
+  readonly send: (response: ApiResponse | LongResponse | StreamResponse) => void;
+  /** Takes a BodyLostError or an unexpected exception. */
+  readonly fail: (error: unknown) => void;
+  /** Runs work when the client has room for a response of this size. */
+  readonly whenRoom: (bytes: number, work: () => void) => void;
+}
 
 export class KeysHandler {
   readonly #node: NodePort;
@@ -67,20 +69,21 @@ export class KeysHandler {
     this.#warnUnexpected = throttledLog((msg, fields) => logger.warn(msg, fields));
   }
 
-  /** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
-  handle(request: ApiRequest, send: Send, fail: Fail, whenRoom: WhenRoom = (_bytes, work) => work()): void {
+  /** Calls `send` or `fail` once. */
+  handle(request: ApiRequest, reply: KeysReply): void {
+    const { send, fail } = reply;
     const { method } = request;
     if (!isKeyMethod(method)) {
       send(methodNotAllowed(ALLOW));
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      this.#proceed(request, method, undefined, send, fail, whenRoom);
+      this.#proceed(request, method, undefined, reply);
       return;
     }
     const { type, error } = mediaTypeOf(request.header("content-type"));
     if (type !== FORM_TYPE) {
-      this.#proceed(request, method, { values: new Map(), error }, send, fail, whenRoom);
+      this.#proceed(request, method, { values: new Map(), error }, reply);
       return;
     }
     const take = (body: Buffer | undefined): void => {
@@ -88,20 +91,14 @@ export class KeysHandler {
         send(v2ErrorResponse(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        this.#proceed(request, method, error === undefined ? form : { ...form, error }, send, fail, whenRoom);
+        this.#proceed(request, method, error === undefined ? form : { ...form, error }, reply);
       }
     };
     request.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
   }
 
-  #proceed(
-    request: ApiRequest,
-    method: KeyMethod,
-    form: Parameters | undefined,
-    send: Send,
-    fail: Fail,
-    whenRoom: WhenRoom,
-  ): void {
+  #proceed(request: ApiRequest, method: KeyMethod, form: Parameters | undefined, reply: KeysReply): void {
+    const { send, fail, whenRoom } = reply;
     const query = parseParameters(request.query);
     const key = request.path.slice(KEYS_PREFIX.length);
     const parsed = parseKeyRequest(
@@ -120,7 +117,7 @@ export class KeysHandler {
       if (isAllowed)
         whenRoom(
           this.#estimate(parsed),
-          catching<void>(() => this.#perform(parsed, label, send, fail), fail),
+          catching<void>(() => this.#perform(parsed, label, reply), fail),
         );
       else send(this.#refuse(UNAUTHORIZED));
     };
@@ -136,7 +133,7 @@ export class KeysHandler {
     return characters + (isRead ? nodes * LISTED_NODE_BYTES : 0);
   }
 
-  #perform(parsed: KeyRequest, label: string, send: Send, fail: Fail): void {
+  #perform(parsed: KeyRequest, label: string, { send, fail }: KeysReply): void {
     const { request } = parsed;
     if (request.method !== "GET") {
       const startedAt = performance.now();
@@ -226,7 +223,7 @@ export class KeysHandler {
 }
 
 /** Wraps a callback that runs in a later turn, where no caller would catch its exception. */
-function catching<T>(callback: (value: T) => void, fail: Fail): (value: T) => void {
+function catching<T>(callback: (value: T) => void, fail: KeysReply["fail"]): (value: T) => void {
   return (value) => {
     try {
       callback(value);

@@ -1,5 +1,6 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
+import { messageOf } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -38,13 +39,18 @@ export class MembersHandler {
 
   async handle(request: ApiRequest): Promise<ApiResponse> {
     if (!METHODS.includes(request.method)) return methodNotAllowed(METHODS.join(","));
-    if (request.method === "GET") return this.#serve(request);
+    const name = request.path.slice(PREFIX.length).replace(/^\//, "");
+    if (request.method === "GET") return this.#list(name);
+    const id = request.method === "POST" ? undefined : memberIdOf(name);
     try {
       if (!(await this.#authorizer.isRoot(request))) return messageError(401, "Insufficient credentials");
+      if (request.method !== "POST" && name === "") return methodNotAllowed("", this.#clusterHeaders);
+      if (request.method !== "POST" && id === undefined) return this.#refuse(404, `No such member: ${name}`);
+      return await this.#change(request, id);
     } catch (error) {
-      return this.#failed(error, "failed to authorize a membership change", undefined);
+      if (!(error instanceof ApiError)) throw error;
+      return this.#failed(error, request.method, id);
     }
-    return this.#serve(request);
   }
 
   #refuse(status: number, message: string): ApiResponse {
@@ -63,59 +69,29 @@ export class MembersHandler {
     return jsonResponse(200, `${encodeMember(member)}\n`, this.#clusterHeaders);
   }
 
-  async #add(request: ApiRequest): Promise<ApiResponse> {
-    try {
-      const urls = await peerUrlsOf(request);
-      if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
-      const member = await rareWork(request, () => this.#node.addMember(urls, false));
+  /** @param id Undefined for a new member. */
+  async #change(request: ApiRequest, id: bigint | undefined): Promise<ApiResponse> {
+    const node = this.#node;
+    const urls = request.method === "DELETE" ? undefined : await peerUrlsOf(request);
+    if (urls !== undefined && !Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
+    if (id === undefined) {
+      const member = await rareWork(request, () => node.addMember(urls ?? [], false));
       return jsonResponse(201, `${encodeMember(member)}\n`, this.#clusterHeaders);
-    } catch (error) {
-      return this.#failed(error, "failed to add a member", undefined);
     }
+    await rareWork(request, () => (urls === undefined ? node.removeMember(id) : node.updateMember(id, urls)));
+    return emptyResponse(204, this.#clusterHeaders);
   }
 
-  async #change(request: ApiRequest, id: bigint): Promise<ApiResponse> {
-    const isRemoval = request.method === "DELETE";
-    try {
-      if (isRemoval) await rareWork(request, () => this.#node.removeMember(id));
-      else {
-        const urls = await peerUrlsOf(request);
-        if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
-        await rareWork(request, () => this.#node.updateMember(id, urls));
-      }
-      return emptyResponse(204, this.#clusterHeaders);
-    } catch (error) {
-      return this.#failed(
-        error,
-        isRemoval ? "failed to remove a member" : "failed to update a member",
-        id,
-        isRemoval,
-      );
-    }
-  }
-
-  /** Converts an ApiError to a response, and rethrows any other error. */
-  #failed(error: unknown, msg: string, id: bigint | undefined, isRemoval = false): ApiResponse {
-    if (!(error instanceof ApiError)) throw error;
-    const hexId = id?.toString(16) ?? "";
-    if ((error.reason === "idExists" || error.reason === "peerUrlExists") && !isRemoval) {
-      if (id === undefined || error.reason === "peerUrlExists") return this.#refuse(409, error.message);
-    }
-    if (error.reason === "idNotFound" && id !== undefined)
-      return this.#refuse(404, `No such member: ${hexId}`);
-    if (error.reason === "idRemoved" && isRemoval)
+  #failed({ reason, message }: ApiError, method: string, id: bigint | undefined): ApiResponse {
+    const hexId = id?.toString(16);
+    const verb = method === "POST" ? "add" : method === "PUT" ? "update" : "remove";
+    if ((reason === "idExists" && verb === "add") || (reason === "peerUrlExists" && verb !== "remove"))
+      return this.#refuse(409, message);
+    if (reason === "idNotFound" && verb !== "add") return this.#refuse(404, `No such member: ${hexId}`);
+    if (reason === "idRemoved" && verb === "remove")
       return this.#refuse(410, `Member permanently removed: ${hexId}`);
-    this.#logger.warn(msg, { ...(id === undefined ? {} : { "member-id": hexId }), error: error.message });
+    this.#logger.warn(`failed to ${verb} a member`, { ...(hexId && { "member-id": hexId }), error: message });
     return this.#refuse(500, "Internal Server Error");
-  }
-
-  #serve(request: ApiRequest): ApiResponse | Promise<ApiResponse> {
-    const name = request.path.slice(PREFIX.length).replace(/^\//, "");
-    if (request.method === "GET") return this.#list(name);
-    if (request.method === "POST") return this.#add(request);
-    if (name === "") return methodNotAllowed("", this.#clusterHeaders);
-    const id = memberIdOf(name);
-    return id === undefined ? this.#refuse(404, `No such member: ${name}`) : this.#change(request, id);
   }
 }
 
@@ -168,7 +144,6 @@ function checkedUrls(json: Json): string[] | BadBody {
   try {
     return parsePeerUrls(texts.map((text) => (typeof text === "string" ? text : "")));
   } catch (error) {
-    if (!(error instanceof Error)) throw error;
-    return refuse(error.message);
+    return refuse(messageOf(error));
   }
 }

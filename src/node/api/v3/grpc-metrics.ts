@@ -9,9 +9,9 @@ import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Metrics, type Sample } from "#lib/metrics.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import type { MethodType } from "#wire/grpc/service.ts";
 import { goCodeName } from "#wire/proto/go-error-text.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
+import type { RpcType } from "#wire/proto/rpc-method.ts";
 import type { ClientRequests } from "./call-checks.ts";
 
 /** Clients can claim any version, so versions beyond this number are counted as "other". */
@@ -23,7 +23,7 @@ const LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
 export interface GrpcMetrics extends ClientRequests {
   /** Returns the counters of one method, which all its callers share. */
-  readonly ofMethod: (path: string, type: MethodType) => MethodMetrics;
+  readonly ofMethod: (path: string, type: RpcType) => MethodMetrics;
 }
 
 interface Counts {

@@ -6,15 +6,15 @@
 import { must } from "#lib/assert.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import type { Methods, MethodType } from "#wire/grpc/service.ts";
+import type { Methods } from "#wire/grpc/service.ts";
 import { wholeMessage } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
+import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 
 export interface InProcessClientOptions {
   readonly methods: Methods;
-  readonly metrics: (path: string, type: MethodType) => MethodMetrics;
+  readonly metrics: (path: string, type: RpcType) => MethodMetrics;
 }
 
 export interface CallCredentials {
@@ -44,7 +44,7 @@ export class InProcessClient {
     const method = must(this.#options.methods.get(path), () => `no method ${path}`);
     if (method.type !== "unary") throw new Error(`${path} is not a unary method`);
     const { token, commonName, remoteAddress, lane } = this.#credentials;
-    const metadata = new Map(token === undefined ? [] : [["token", [token]]]);
+    const metadata = (name: string): string | undefined => (name === "token" ? token : undefined);
     const metrics = this.#options.metrics(path, "unary");
     const call = new GatewayCall(
       { path, metadata, remoteAddress, lane, commonName, timeoutMs: 0, metrics },

@@ -1,7 +1,7 @@
 /** The address and certificate name of a connection's client, computed on first use. */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { joinHostPort } from "#lib/host-port.ts";
+import { remoteOf } from "#lib/host-port.ts";
 import { commonNameOf } from "#wire/pki/common-name.ts";
 
 export class ClientIdentity {
@@ -16,7 +16,7 @@ export class ClientIdentity {
 
   /** For example `127.0.0.1:51234`. Empty for a Unix socket, or if the socket closed before the first use. */
   get address(): string {
-    this.#address ??= addressOf(this.#socket);
+    this.#address ??= remoteOf(this.#socket);
     return this.#address;
   }
 
@@ -25,11 +25,6 @@ export class ClientIdentity {
     if (this.#commonName === undefined) this.#commonName = verifiedNameOf(this.#socket) ?? null;
     return this.#commonName ?? undefined;
   }
-}
-
-function addressOf({ remoteAddress: host, remotePort: port }: Socket): string {
-  if (host === undefined) return "";
-  return joinHostPort(host, port ?? 0);
 }
 
 function verifiedNameOf(socket: Socket | TLSSocket): string | undefined {

@@ -3,6 +3,7 @@
  * stays the same until the HPACK table changes. Pure.
  */
 
+import { compareBytes } from "#lib/bytes/bytes.ts";
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
 import { type RequestHead, readHead } from "../request-head.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
@@ -32,7 +33,8 @@ export class HeadCache {
     const slot = isShort ? slotOf(block) : 0;
     if (isShort) {
       const cached = this.#slots[slot];
-      if (cached?.generation === this.#decoder.generation && isSame(cached.block, block)) return cached.head;
+      if (cached?.generation === this.#decoder.generation && compareBytes(cached.block, block) === 0)
+        return cached.head;
     }
     const { generation } = this.#decoder;
     const headers = this.#decoder.decode(block);
@@ -50,10 +52,4 @@ function slotOf(block: Uint8Array): number {
   let hash = FNV_OFFSET_BASIS;
   for (let at = 0; at < block.length; at++) hash = fnvStep(hash, block[at] ?? 0);
   return fnvFinish(hash) & (SLOTS - 1);
-}
-
-function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false;
-  return true;
 }

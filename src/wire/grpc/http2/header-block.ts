@@ -1,6 +1,7 @@
 /**
  * Assembles a header block from a HEADERS frame and its CONTINUATION frames. Pure. Source: RFC 9113 §4.3, §6.2, §6.10.
  */
+import { concatBytes } from "#lib/bytes/bytes.ts";
 import { ConnectionError, ErrorCode, FrameFlag } from "./http2.ts";
 
 /** A block with more compressed bytes or more frames than these closes the connection. */
@@ -54,13 +55,6 @@ export class HeaderBlock {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "a header block is too long");
     }
     if ((flags & FrameFlag.endHeaders) === 0) return undefined;
-    const block = new Uint8Array(this.#bytes);
-    let at = 0;
-    for (const fragment of this.#fragments) {
-      block.set(fragment, at);
-      at += fragment.length;
-    }
-    this.#fragments = [];
-    return block;
+    return concatBytes(this.#fragments.splice(0));
   }
 }

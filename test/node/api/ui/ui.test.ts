@@ -1,7 +1,7 @@
 /** The node's pages over a cluster of one member in memory: who sees and changes what. How they look: test/system/browser. */
+
 import { once } from "node:events";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { connect as connectHttp2 } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -11,6 +11,7 @@ import type { V2Api } from "#node/api/v2/api.ts";
 import type { LeaseTimes } from "#node/api/v3/node-port.ts";
 import type { PeerReport } from "#node/peer/ports.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
+import { serve } from "#test/wire/grpc/support/serving.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { serveApi } from "../v2/support/serve.ts";
 import { ask } from "../v3/support/calls.ts";
@@ -321,14 +322,10 @@ test("the v2 key browser normalizes .. in paths, so internal and forbidden keys 
 
 test("over HTTP/2 a page's forms pass the origin check", async () => {
   const { api } = await serveUi({ mayWrite: true });
-  const server = createHttp2Server(api.listener).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { address } = await serve({ fallback: api.listener });
+  const url = `http://${address}`;
   const session = connectHttp2(url);
-  onTestFinished(() => {
-    session.destroy();
-    server.close();
-  });
+  onTestFinished(() => session.destroy());
   const signOutFrom = async (origin: string): Promise<unknown> => {
     const stream = session.request({ ":method": "POST", ":path": "/ui/sign-out", origin });
     stream.resume().end();

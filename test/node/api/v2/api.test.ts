@@ -1,10 +1,12 @@
 /** The HTTP entry point: host checks, CORS, routes and hostile requests. */
+
 import { once } from "node:events";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
-import { type AddressInfo, connect } from "node:net";
+import { connect as connectHttp2 } from "node:http2";
+import { connect } from "node:net";
 import { array, assert, asyncProperty, constantFrom, json, oneof, record, string, tuple } from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { codePoint } from "#test/support/code-point.ts";
+import { serve } from "#test/wire/grpc/support/serving.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 /** Sends bytes, and reads until the other end closes. */
@@ -122,13 +124,9 @@ test("the metrics listener serves metrics and health only", async () => {
 
 test("the v2 API gives the same responses over HTTP/2", async () => {
   const { api } = await serveApi();
-  const server = createHttp2Server(api.listener).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const session = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  onTestFinished(() => {
-    session.destroy();
-    server.close();
-  });
+  const { address } = await serve({ fallback: api.listener });
+  const session = connectHttp2(`http://${address}`);
+  onTestFinished(() => session.destroy());
   const ask = async (headers: Record<string, string>, body?: string): Promise<[number, string, string]> => {
     const stream = session.request({ ...headers });
     stream.end(body);

@@ -3,6 +3,7 @@
  * `server/etcdserver/api/v2http/client_auth.go`.
  */
 
+import { decodeBase64 } from "#lib/bytes/base64.ts";
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
@@ -98,12 +99,11 @@ export class Authorizer {
   }
 }
 
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-
 function basicAuthOf(header: string): { readonly name: string; readonly password: string } | undefined {
   const encoded = /^basic (.*)$/i.exec(header)?.[1];
-  if (encoded === undefined || !BASE64.test(encoded)) return undefined;
-  const text = textOfRaw(Buffer.from(encoded, "base64"));
+  const bytes = encoded === undefined ? undefined : decodeBase64(encoded);
+  if (bytes === undefined) return undefined;
+  const text = textOfRaw(bytes);
   const at = text.indexOf(":");
   return at === -1 ? undefined : { name: text.slice(0, at), password: text.slice(at + 1) };
 }

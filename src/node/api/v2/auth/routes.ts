@@ -30,13 +30,6 @@ import {
   type V2User,
 } from "./permissions.ts";
 
-export interface AuthRoutesOptions {
-  readonly store: V2AuthStore;
-  readonly authorizer: Authorizer;
-  readonly clusterId: bigint;
-  readonly logger: Logger;
-}
-
 const NAMED_ALLOW = "GET,PUT,DELETE";
 
 export class AuthRoutes {
@@ -45,7 +38,7 @@ export class AuthRoutes {
   readonly #clusterHeaders: HeaderList;
   readonly #logger: Logger;
 
-  constructor({ store, authorizer, clusterId, logger }: AuthRoutesOptions) {
+  constructor(store: V2AuthStore, authorizer: Authorizer, clusterId: bigint, logger: Logger) {
     this.#store = store;
     this.#authorizer = authorizer;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", clusterId.toString(16)];

@@ -7,14 +7,11 @@ import { timerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { GatewayMetadata } from "./gateway-metadata.ts";
-
-const CANCELED = new RpcError(Code.canceled, "context canceled");
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */
   readonly path: string;
-  readonly metadata: GatewayMetadata;
+  readonly metadata: Call["metadata"];
   /** The client's address and port. */
   readonly remoteAddress: string;
   readonly lane: Lane;
@@ -33,8 +30,8 @@ export class GatewayCall implements Call {
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
   readonly reservation: Reservation | undefined;
+  readonly metadata: Call["metadata"];
   startParts: Call["startParts"];
-  readonly #metadata: GatewayMetadata;
   readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
@@ -51,7 +48,7 @@ export class GatewayCall implements Call {
     this.commonName = options.commonName;
     this.metrics = options.metrics;
     this.reservation = options.account && new Reservation(options.account);
-    this.#metadata = options.metadata;
+    this.metadata = options.metadata;
     this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
@@ -70,12 +67,9 @@ export class GatewayCall implements Call {
     return this.#aborter.signal;
   }
 
-  metadata(name: string): string | undefined {
-    return this.#metadata.get(name)?.[0];
-  }
-
   metadataAll(name: string): readonly string[] {
-    return this.#metadata.get(name) ?? [];
+    const value = this.metadata(name);
+    return value === undefined ? [] : [value];
   }
 
   onCancel(listener: (reason: RpcError) => void): void {
@@ -106,7 +100,7 @@ export class GatewayCall implements Call {
 
   /** Cancels the call because the client has disconnected. */
   disconnect(): void {
-    if (this.finish(CANCELED.code)) this.#cancel(CANCELED);
+    if (this.finish(RPC_ERRORS.canceled.code)) this.#cancel(RPC_ERRORS.canceled);
   }
 
   /** Ends the call with a status that its handler has not chosen, so the handler sees a cancellation. */

@@ -7,11 +7,11 @@ import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
-import type { HeaderList } from "#node/api/http/response.ts";
+import { type HeaderList, JSON_HEADERS } from "#node/api/http/response.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
 import { type Fields, fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
@@ -21,13 +21,7 @@ import { isShortMessage } from "./message-json.ts";
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
-export const RESULT_HEADERS: HeaderList = [
-  "Content-Type",
-  "application/json",
-  "Grpc-Metadata-Content-Type",
-  "application/grpc",
-];
-const ERROR_HEADERS: HeaderList = ["Content-Type", "application/json"];
+export const RESULT_HEADERS: HeaderList = [...JSON_HEADERS, "Grpc-Metadata-Content-Type", "application/grpc"];
 
 export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly request: MessageDescriptor;
@@ -122,18 +116,13 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     const { call } = this;
     if (call.isFinished) return true;
     if (this.#writer.unsentBytes > UNSENT_BYTES_MAX) {
-      call.abort(
-        new RpcError(
-          Code.resourceExhausted,
-          "grpc: the stream's send buffer is full: the client reads too slowly",
-        ),
-      );
+      call.abort(RPC_ERRORS.sendBufferFull);
       this.#body.destroy();
       return true;
     }
     call.metrics.sent(message.length);
     this.#hasMessages = true;
-    this.#writeHead(200, [...RESULT_HEADERS]);
+    this.#writeHead(200, RESULT_HEADERS);
     const hasRoom = this.guard(() => this.#writer.write(message, '{"result":', "}\n"));
     call.reservation?.wrote(message.length);
     return hasRoom ?? true;
@@ -160,7 +149,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   #sendError(error: RpcError): void {
-    this.#writeHead(this.#options.dialect.errorResponse(error).status, ERROR_HEADERS);
+    this.#writeHead(this.#options.dialect.errorResponse(error).status, JSON_HEADERS);
     this.#writer.end(this.#options.dialect.errorChunk(error));
   }
 
@@ -214,8 +203,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#rest = rest.subarray(piece.length);
     this.#pieces.push(piece);
     if (this.#pieces.length > this.#options.jsonBytesMax) {
-      const text = `grpc: received message larger than max (${this.#pieces.length} vs. ${this.#options.jsonBytesMax})`;
-      this.#stopReading(new RpcError(Code.resourceExhausted, text));
+      this.#stopReading(messageTooLarge(this.#pieces.length, this.#options.jsonBytesMax));
       return;
     }
     if (end === -1 && !this.#splitter.isBetweenValues) return;

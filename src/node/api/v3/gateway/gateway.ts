@@ -3,36 +3,36 @@
  * `server/embed/serve.go` (registerGateway, createAccessController); grpc-gateway `runtime/mux.go`, `runtime/handler.go`.
  */
 
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
+import { remoteOf } from "#lib/host-port.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
 import { runToEnd, STEP_BYTES, type Steps } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError } from "#node/api/http/json-splitter.ts";
-import { type Incoming, IncomingRequest } from "#node/api/http/request.ts";
+import { IncomingRequest } from "#node/api/http/request.ts";
 import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/response.ts";
-import { accountOfRequest, type Outgoing, sendResponse, writeHead } from "#node/api/http/send.ts";
+import { accountOfRequest, sendResponse, writeHead } from "#node/api/http/send.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import type { Method, Methods, MethodType, UnaryMethod } from "#wire/grpc/service.ts";
+import type { Method, Methods, UnaryMethod } from "#wire/grpc/service.ts";
 import { wholeMessage } from "#wire/grpc/service.ts";
 import { statusOfError } from "#wire/grpc/status-of-error.ts";
 import { parseTimeout } from "#wire/grpc/timeout.ts";
 import { NO_ROOM } from "#wire/grpc/when-room.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcType } from "#wire/proto/rpc-method.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
-import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream, RESULT_HEADERS } from "./gateway-stream.ts";
 import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
 import { JsonParts } from "./json-parts.ts";
 import { JsonWriter } from "./json-writer.ts";
-import { isShortMessage, messageJson } from "./message-json.ts";
+import { isShortMessage, messageJson, messageNamed } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
@@ -47,7 +47,7 @@ const REJECTED_BYTES_PER_MS = 16 * 1024;
 
 export interface JsonGatewayOptions {
   readonly methods: Methods;
-  readonly metrics: (path: string, type: MethodType) => MethodMetrics;
+  readonly metrics: (path: string, type: RpcType) => MethodMetrics;
   /** The gRPC server's size limit for one message. */
   readonly receiveBytesMax: number;
   /** `--client-cert-auth`. */
@@ -87,8 +87,8 @@ export class Gateway {
       this.#routes.set(url, {
         path,
         method: must(options.methods.get(path), () => `no method ${path}`),
-        request: must(MESSAGES[requestName], () => `no message ${requestName}`),
-        response: must(MESSAGES[responseName], () => `no message ${responseName}`),
+        request: messageNamed(requestName),
+        response: messageNamed(responseName),
         metrics: options.metrics(path, type),
       });
   }
@@ -104,7 +104,7 @@ export class Gateway {
   }
 
   /** @param path A clean path under `/v3/`. @param extra Headers that are added to every response. */
-  handle(incoming: Incoming, outgoing: Outgoing, path: string, extra: HeaderList): void {
+  handle(incoming: IncomingMessage, outgoing: ServerResponse, path: string, extra: HeaderList): void {
     const route = this.#routes.get(path);
     const upgrade = takeUpgrade(incoming, outgoing);
     if (upgrade !== undefined)
@@ -123,7 +123,7 @@ export class Gateway {
     return gatewayDialect(this.#options.serverVersion());
   }
 
-  #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: HeaderList): void {
+  #overHttp(incoming: IncomingMessage, outgoing: ServerResponse, route: Route, extra: HeaderList): void {
     const call = callOptionsOf(incoming, incoming.headers, route);
     const refuse = (error: RpcError): void =>
       sendResponse(
@@ -158,18 +158,11 @@ export class Gateway {
       this.#jsonBytesMax,
       (body) => {
         bodyBytes = body?.length ?? this.#jsonBytesMax;
-        if (body === undefined)
-          reply.refuse(this.#tooLarge(Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1)));
+        const announced = Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1);
+        if (body === undefined) reply.refuse(messageTooLarge(announced, this.#options.receiveBytesMax));
         else this.#callUnary(reply, route, method, body, call);
       },
       () => outgoing.destroy(),
-    );
-  }
-
-  #tooLarge(bytes: number): RpcError {
-    return new RpcError(
-      Code.resourceExhausted,
-      `grpc: received message larger than max (${bytes} vs. ${this.#options.receiveBytesMax})`,
     );
   }
 
@@ -213,7 +206,8 @@ export class Gateway {
     };
     const answer = (message: Uint8Array): void => {
       if (call.isFinished) return;
-      if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
+      if (message.length > this.#options.receiveBytesMax)
+        throw messageTooLarge(message.length, this.#options.receiveBytesMax);
       call.metrics.received(message.length);
       const result = method.answer(message, call);
       if (result instanceof Uint8Array) succeeded(result);
@@ -231,7 +225,7 @@ export class Gateway {
   }
 
   #openStream(
-    { socket }: Incoming,
+    { socket }: IncomingMessage,
     incoming: Readable,
     body: Writable,
     { method, request, response }: Route,
@@ -261,7 +255,11 @@ export class Gateway {
   }
 
   /** Like etcd, serves every method over a WebSocket. A unary method takes only the first message. */
-  #overWebSocket(request: Incoming, { incoming, body }: WebSocketStream, route: Route | undefined): void {
+  #overWebSocket(
+    request: IncomingMessage,
+    { incoming, body }: WebSocketStream,
+    route: Route | undefined,
+  ): void {
     const refuse = (error: RpcError): unknown => body.end(this.#dialect.errorJson(error));
     if (route === undefined) {
       body.end("Not Found");
@@ -288,7 +286,7 @@ const NAME_IGNORED =
 
 /** @returns An RpcError if the timeout header is invalid. */
 function callOptionsOf(
-  incoming: Incoming,
+  incoming: IncomingMessage,
   headers: IncomingHttpHeaders,
   { path, metrics }: Route,
 ): GatewayCallOptions | RpcError {
@@ -296,12 +294,13 @@ function callOptionsOf(
   const timeoutMs = timeout === "" ? 0 : parseTimeout(String(timeout));
   if (typeof timeoutMs === "string")
     return new RpcError(Code.invalidArgument, `invalid grpc-timeout: ${String(timeout)}`);
-  const { socket } = incoming;
-  const { remoteAddress = "", remotePort } = socket;
   return {
     path,
-    metadata: metadataOf(headers, remoteAddress),
-    remoteAddress: remoteAddress === "" ? "" : `${remoteAddress}:${remotePort}`,
+    // grpc-gateway also passes on the standard headers, under other names that no handler reads.
+    metadata: (name) =>
+      (name === "authorization" ? headers.authorization : undefined) ??
+      headers[`grpc-metadata-${name}`]?.toString(),
+    remoteAddress: remoteOf(incoming.socket),
     timeoutMs,
     metrics,
     lane: laneOf(incoming),

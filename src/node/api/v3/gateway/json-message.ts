@@ -5,7 +5,6 @@
  * `encoding/base64`.
  */
 
-import { must } from "#lib/assert.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
@@ -16,8 +15,9 @@ import {
   parseJson,
 } from "#node/api/http/json-splitter.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
+import { ENUMS } from "#wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { messageNamed } from "./message-json.ts";
 
 /** The limit on nested messages. It equals that of the binary decoder (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
@@ -120,7 +120,7 @@ class JsonMessage {
 
   *#value(field: FieldDescriptor, depth: number): Steps<unknown> {
     if (field.kind !== "message") return scalarOf(this.#scalar(), field);
-    const descriptor = must(MESSAGES[field.type ?? ""], () => `${field.name} has no type`);
+    const descriptor = messageNamed(field.type);
     return descriptor.create(yield* this.#message(descriptor, depth + 1));
   }
 

@@ -26,6 +26,11 @@ export function errorChunk({ code, message }: RpcError): string {
   return `{"error":{"grpc_code":${code},"http_code":${status},${text}"http_status":"${http.STATUS_CODES[status]}"}}`;
 }
 
+/** Returns the descriptor of a message that the generated code refers to, by its full name. */
+export const messageNamed = (name = ""): MessageDescriptor =>
+  must(MESSAGES[name], () => `no message ${name}`);
+
+/** @param message A value of the generated type, in which nested messages are decoded. */
 export function messageJson(message: object, { fields }: MessageDescriptor): string {
   let text = "";
   for (const field of fields) {
@@ -44,6 +49,7 @@ const SHORT_MESSAGE_BYTES = 8192;
 /** A multiple of three, so that only the last part of a value has base64 padding. */
 const BASE64_PART_BYTES = 3 * 16_384;
 
+/** Whether a message, or its JSON, is converted in one step. */
 export const isShortMessage = ({ length }: Uint8Array): boolean => length <= SHORT_MESSAGE_BYTES;
 
 /**
@@ -65,10 +71,7 @@ export function* jsonFragments(
     const head = field === open ? "," : `${separator}"${field.name}":${field.isRepeated === true ? "[" : ""}`;
     open = field;
     if (field.kind === "message") {
-      const [nested, type] = [
-        reader.bytes(),
-        must(MESSAGES[field.type ?? ""], () => `no message ${field.type}`),
-      ];
+      const [nested, type] = [reader.bytes(), messageNamed(field.type)];
       const isShort = isShortMessage(nested);
       yield isShort ? head + messageJson(type.decode(nested), type) : head;
       if (!isShort) yield* jsonFragments(nested, type);
@@ -104,10 +107,7 @@ function isSet(value: unknown, { oneof }: FieldDescriptor): boolean {
 function valueText(value: unknown, { kind, type = "" }: FieldDescriptor): string {
   switch (kind) {
     case "message":
-      return messageJson(
-        value as object,
-        must(MESSAGES[type], () => `no message ${type}`),
-      );
+      return messageJson(value as object, messageNamed(type));
     case "enum":
       return enumText(
         value as number,

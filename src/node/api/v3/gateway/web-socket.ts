@@ -109,12 +109,8 @@ async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
  * one of those. etcd forwards it as `Bearer TOKEN` and then fails to recognize it.
  */
 export function headersOfWebSocket(headers: IncomingHttpHeaders): IncomingHttpHeaders {
-  const { origin, referer, cookie = "", "sec-websocket-protocol": protocols = "" } = headers;
+  const { cookie = "", "sec-websocket-protocol": protocols = "" } = headers;
   const token =
     /(?:^|;)\s*token="?([^";]*)/.exec(cookie)?.[1] ?? /\bBearer\s*,\s*([^\s,]+)/.exec(protocols)?.[1];
-  return {
-    ...(origin !== undefined && { origin }),
-    ...(referer !== undefined && { referer }),
-    ...(token !== undefined && { authorization: token }),
-  };
+  return { authorization: token };
 }

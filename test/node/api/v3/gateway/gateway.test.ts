@@ -124,27 +124,20 @@ test("the gateway does not expire a deadline that exceeds the timer range", asyn
 
 test("the gateway passes the client's headers to the handler as metadata", async () => {
   const { methods, called, answer } = heldRange();
-  const { port, url } = await serveGateway({}, methods);
+  const { url } = await serveGateway({}, methods);
   const asked = fetch(`${url}/v3/kv/range`, {
     method: "POST",
     headers: {
       Authorization: "t",
       "Grpc-Metadata-Client-Api-Version": "3.5",
       "Grpc-Metadata-Data-Bin": "aGk",
-      "X-Forwarded-For": "10.0.0.1",
-      Accept: "text/x",
       "X-Other": "x",
     },
   });
   const call = await called;
   expect([call.metadata("authorization"), call.metadata("client-api-version")]).toEqual(["t", "3.5"]);
   expect(atob(call.metadata("data-bin") ?? "")).toBe("hi");
-  expect(call.metadata("grpcgateway-accept")).toBe("text/x");
   expect(call.metadata("x-other")).toBeUndefined();
-  expect(call.metadataAll("x-forwarded-for")).toEqual([
-    expect.stringMatching(/^10\.0\.0\.1, .*127\.0\.0\.1$/),
-  ]);
-  expect(call.metadata("x-forwarded-host")).toBe(`127.0.0.1:${port}`);
   expect(call.commonName).toBeUndefined();
   answer(newRangeResponse({ count: 1 }));
   await asked;

@@ -5,8 +5,9 @@ import { Gateway, type JsonGatewayOptions } from "#node/api/v3/gateway/gateway.t
 import { serveApi } from "#test/node/api/v2/support/serve.ts";
 import type { TestNode } from "#test/node/api/v3/support/node.ts";
 import { openApi } from "#test/node/api/v3/support/open.ts";
-import type { Methods, MethodType } from "#wire/grpc/service.ts";
+import type { Methods } from "#wire/grpc/service.ts";
 import type { Code } from "#wire/proto/rpc-error.ts";
+import type { RpcType } from "#wire/proto/rpc-method.ts";
 
 /** The counters of one method. */
 export interface Counted {
@@ -31,7 +32,7 @@ export async function serveGateway(
 ): Promise<ServedGateway> {
   const { api, node } = openApi();
   const counted = new Map<string, Counted>();
-  const metrics = (path: string, _type: MethodType) => {
+  const metrics = (path: string, _type: RpcType) => {
     const counts: Counted = counted.get(path) ?? { started: 0, received: 0, sent: 0, handled: [] };
     counted.set(path, counts);
     return {

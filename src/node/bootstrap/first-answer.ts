@@ -1,0 +1,17 @@
+/** Asks peer URLs in turn. */
+
+/** @returns the first answer, or undefined if every request fails. */
+export async function firstAnswer<T>(
+  urls: readonly string[],
+  ask: (url: string) => Promise<T>,
+  onFailure?: (url: string, error: unknown) => void,
+): Promise<T | undefined> {
+  for (const url of urls) {
+    try {
+      return await ask(url);
+    } catch (error) {
+      onFailure?.(url, error);
+    }
+  }
+  return undefined;
+}
