@@ -43,6 +43,11 @@ export class EnvironmentError extends QuorateError {
   }
 }
 
+/** Whether a caught value is invalid input or a problem with the machine, and not a bug or an abort. */
+export function isExpected(error: unknown): error is RefusedError | EnvironmentError {
+  return error instanceof RefusedError || error instanceof EnvironmentError;
+}
+
 /** Returns the message of a caught value, which need not be an Error. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -6,7 +6,7 @@ import { keepReporting } from "#client/signed/keep-reporting.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import { readCluster } from "#client/signed/read-cluster.ts";
 import { reportMemory } from "#client/signed/report-memory.ts";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { isExpected, messageOf, RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -15,12 +15,14 @@ import { dataPaths } from "../member/data/data-paths.ts";
 import { readIdentity } from "../member/data/inspect-data.ts";
 import type { Member } from "../membership/member.ts";
 import { keepBackingUp } from "./backup/keep-backing-up.ts";
+import { clockUntil } from "./clock-until.ts";
+import { closing } from "./closing.ts";
 import { clusterAccess } from "./cluster-access.ts";
 import { sharesUrl } from "./decide-join.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
 import { checkHealing } from "./health/check-healing.ts";
 import { MemberSighter } from "./health/member-sighter.ts";
-import { clockUntil, closing, type JoinerOptions } from "./joiner.ts";
+import type { JoinerOptions } from "./joiner-options.ts";
 import { ownConnector } from "./own-connector.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { POLL_MS, Replacement } from "./replacement.ts";
@@ -75,7 +77,7 @@ export async function persist(
     } catch (error) {
       if (signal.aborted) return;
       if (messageOf(error) !== logged) {
-        if (error instanceof RefusedError || error instanceof EnvironmentError)
+        if (isExpected(error))
           logger.warn(`failed to ${step}; the member keeps running, and quorate keeps trying`, { error });
         else logBug(logger, step, error);
       }
@@ -108,13 +110,9 @@ async function awaitStart({ config, credentials, logger, signal }: JoinerOptions
 }
 
 /** A voting member only closes the record that a crash after its promotion left behind, which is not worth a log line. */
-async function promote(
-  { config, credentials, logger, signal }: JoinerOptions,
-  { clusterId, own }: Started,
-): Promise<void> {
-  const access = clusterAccess(config, credentials);
-  const location = { id: clusterId, peerUrls: config.advertisePeerUrls, listed: () => Promise.resolve([]) };
-  const cluster = new EtcdCluster(location, access, new PeerProbe(config, access, [], signal));
+async function promote(options: JoinerOptions, { clusterId, own }: Started): Promise<void> {
+  const { logger, signal } = options;
+  const cluster = EtcdCluster.ofOwnMember(options, clusterId);
   const clock = clockUntil(signal);
   const replacement = own.isLearner
     ? new Replacement(cluster, clock, logger)

@@ -8,6 +8,7 @@ import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
+/** The flags for the member API. They read etcdctl's variables, so that one environment serves both programs. */
 export const ACCESS_FLAGS = {
   cacert: etcdctl(text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE")),
   cert: etcdctl(text("client certificate for the member API (PEM)", "", "FILE")),
@@ -33,8 +34,10 @@ export interface ClusterAccess extends ConnectionOptions {
   readonly allowsClient: (url: string) => boolean;
 }
 
+/** The access of a command that runs away from the members, and so has no peer certificate. */
 export type OperatorAccess = Pick<ClusterAccess, "user" | "tls" | "allowsClient">;
 
+/** Reads the `ETCDCTL_` variables. @throws UsageError */
 export function credentialsIn(environment: Environment): Credentials {
   return parseFlags({ ACCESS_FLAGS }, [], environment).values;
 }

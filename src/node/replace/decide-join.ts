@@ -89,12 +89,14 @@ function byAbsence(a: Member, b: Member, seen: Observation): number {
   return silenceMs(b, seen) - silenceMs(a, seen) || failures(b) - failures(a) || Number(a.id - b.id);
 }
 
+/** Returns a sentence about a member's liveness, such as `member infra1 (8e9e05c52164694d) answers this machine`. */
 export function describeMember(member: Member, { liveness }: Observation): string {
   const state = liveness.get(member.id);
   const reason = state?.type === "silent" ? "does not answer, and no member hears from it" : state?.reason;
   return `${member.isLearner ? "learner" : "member"} ${labelOf(member)} ${reason}`;
 }
 
+/** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs stand for it. */
 export function labelOf({ id, name, peerUrls }: Member): string {
   return `${name || peerUrls.join(",")} (${formatId(id)})`;
 }

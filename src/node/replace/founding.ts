@@ -5,7 +5,7 @@
  */
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
 import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
-import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
 import {
@@ -130,7 +130,7 @@ export class Founding {
     try {
       this.#remember(await this.#ports.token.read());
     } catch (error) {
-      if (!(error instanceof EnvironmentError || error instanceof RefusedError)) throw error;
+      if (!isExpected(error)) throw error;
     }
     return this.#report;
   }

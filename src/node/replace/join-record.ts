@@ -2,7 +2,9 @@
 import { parseJsonObject } from "#lib/json-object.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
+/** Held with a lease during each member change. */
 export const JOIN_LOCK_KEY = "/_quorate/join/lock";
+/** Holds a JoinRecord as JSON. */
 export const JOIN_RECORD_KEY = "/_quorate/join/record";
 /** The IDs of the members that were removed on purpose, in hex, separated by spaces and oldest first. */
 export const LEFT_KEY = "/_quorate/left";

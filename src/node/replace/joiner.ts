@@ -3,38 +3,26 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { pause } from "#client/registration/token-protocol.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import type { Logger } from "#lib/log/logger.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { nonceMark } from "../bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { type ClusterAccess, type Credentials, clusterAccess } from "./cluster-access.ts";
+import { clockUntil } from "./clock-until.ts";
+import { closing } from "./closing.ts";
+import { type ClusterAccess, clusterAccess } from "./cluster-access.ts";
 import { decideJoin, describeMember, type JoinDecision, labelOf, type Newcomer } from "./decide-join.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
 import { existingCluster } from "./existing-cluster.ts";
 import { Founding } from "./founding.ts";
+import type { JoinerOptions } from "./joiner-options.ts";
 import { PeerProbe } from "./peer-probe.ts";
 import { type Entry, POLL_MS, Replacement } from "./replacement.ts";
 import { signedTokenOf } from "./signed-token-of.ts";
 import type { Admission } from "./survey.ts";
 import { peerUrlsOf } from "./verify-member.ts";
 import type { JoinClock } from "./wait-log.ts";
-
-export interface JoinerOptions {
-  readonly config: NodeConfig;
-  readonly credentials: Credentials;
-  readonly serviceTls: TlsFiles;
-  /** The folder of the registration mark. */
-  readonly markDir: string;
-  /** Whether this process listens on the peer URLs before it is a member. */
-  readonly listens: boolean;
-  readonly logger: Logger;
-  readonly signal: AbortSignal;
-}
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */
 export type Start =
@@ -203,27 +191,8 @@ export class Joiner {
   }
 }
 
+/** @param size The size in the newest report. */
 export function newcomerOf(config: NodeConfig, size: number): Newcomer {
   const { name, advertisePeerUrls: peerUrls, replaceAfterMs } = config;
   return { name, peerUrls, size, replaceAfterMs, isSpare: config.discoveryFallback === "wait" };
-}
-
-export function clockUntil(signal: AbortSignal): JoinClock {
-  return { now: () => performance.now(), sleep: (ms) => pause(ms, signal) };
-}
-
-/** Closes a connection after `work`, or as soon as `signal` aborts, which ends the calls in flight. */
-export async function closing<T>(
-  connection: { close(): void },
-  signal: AbortSignal,
-  work: () => Promise<T>,
-): Promise<T> {
-  const close = (): void => connection.close();
-  signal.addEventListener("abort", close);
-  try {
-    return await work();
-  } finally {
-    signal.removeEventListener("abort", close);
-    close();
-  }
 }

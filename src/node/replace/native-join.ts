@@ -13,7 +13,8 @@ import {
 import type { NodeConfig } from "../config/node-config.ts";
 import { accompanyMember } from "./accompany-member.ts";
 import { credentialsIn } from "./cluster-access.ts";
-import { Joiner, type JoinerOptions } from "./joiner.ts";
+import { Joiner } from "./joiner.ts";
+import type { JoinerOptions } from "./joiner-options.ts";
 import { RecoveryGuard } from "./recovery/recovery-guard.ts";
 import { checkRestart } from "./restart/check-restart.ts";
 

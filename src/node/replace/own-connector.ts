@@ -2,7 +2,7 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MemberConnection, type MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { clusterAccess } from "./cluster-access.ts";
-import type { JoinerOptions } from "./joiner.ts";
+import type { JoinerOptions } from "./joiner-options.ts";
 
 /**
  * Each call of the result takes the member's next URL, and reads renewed certificates.

@@ -19,8 +19,9 @@ import {
 import type { JoinRecord } from "./join-record.ts";
 import { type Observation, observe } from "./liveness.ts";
 import type { Admission, JoinLock, RunningCluster } from "./survey.ts";
-import { type JoinClock, type JoinLogger, type WaitLog, waitLog } from "./wait-log.ts";
+import { type JoinClock, type JoinLogger, waitLog } from "./wait-log.ts";
 
+/** The pause between two surveys. */
 export const POLL_MS = 1000;
 /** A member change is not sent once its survey is older than this. */
 export const SURVEY_VALID_MS = 10_000;
@@ -55,7 +56,11 @@ export class Replacement {
    */
   enter(self: Newcomer, readSize = () => Promise.resolve(self.size)): Promise<Entry> {
     const wait = waitLog(this.#logger, this.#clock.now);
-    return this.#poll(wait, async () => {
+    const onFailure = (error: EnvironmentError): void => {
+      if (error.code === "unhealthy") this.#isAddRefused = true;
+      wait(error.message);
+    };
+    return poll(this.#clock, onFailure, async () => {
       const seen = await this.observe();
       const decision = this.#decide(self, seen);
       const { type, reason } = decision;
@@ -73,7 +78,8 @@ export class Replacement {
   /** Runs beside the started member until no step of its join is left. */
   async finish(self: Registrant): Promise<void> {
     const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
-    await this.#poll(wait, () => this.tryFinish(self).then(() => true));
+    const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
+    await poll(this.#clock, ({ message }) => wait(message), attempt);
   }
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
@@ -167,20 +173,6 @@ export class Replacement {
   #validMs({ startMs }: Observation): number {
     return validMs(startMs, this.#clock);
   }
-
-  async #poll<T>(wait: WaitLog, attempt: () => Promise<T | undefined>): Promise<T> {
-    for (;;) {
-      try {
-        const result = await attempt();
-        if (result !== undefined) return result;
-      } catch (error) {
-        if (!(error instanceof EnvironmentError)) throw error;
-        if (error.code === "unhealthy") this.#isAddRefused = true;
-        wait(error.message);
-      }
-      await this.#clock.sleep(POLL_MS);
-    }
-  }
 }
 
 /** etcd cannot make a member change depend on a key, so this check of the survey's age comes last before each change. */
@@ -193,6 +185,24 @@ export function validMs(startMs: number, clock: JoinClock): number {
   );
 }
 
+/** Repeats `attempt` until it returns a value other than undefined. @throws any error except an EnvironmentError. */
+export async function poll<T>(
+  clock: JoinClock,
+  onFailure: (error: EnvironmentError) => void,
+  attempt: () => Promise<T | undefined>,
+): Promise<T> {
+  for (; ; await clock.sleep(POLL_MS)) {
+    try {
+      const result = await attempt();
+      if (result !== undefined) return result;
+    } catch (error) {
+      if (!(error instanceof EnvironmentError)) throw error;
+      onFailure(error);
+    }
+  }
+}
+
+/** Runs `work` under the cluster's lock. @throws EnvironmentError locked if another machine holds it. */
 export async function locked<T>(
   cluster: Pick<RunningCluster, "tryLock">,
   work: (lock: JoinLock) => Promise<T>,

@@ -19,6 +19,7 @@ export interface JoinLogger {
 /** @param leftMs The time until the wait ends, if that is known. */
 export type WaitLog = (reason: string, leftMs?: number) => void;
 
+/** @param now Monotonic milliseconds. @param msg The log message, whose field `reason` changes. */
 export function waitLog(logger: JoinLogger, now: () => number, msg = "waiting to join the cluster"): WaitLog {
   let last = { key: "", sinceMs: 0, nextMs: 0 };
   return (reason, leftMs) => {

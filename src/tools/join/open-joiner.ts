@@ -10,7 +10,8 @@ import { registrationMark, removeRegistrationMark } from "#node/bootstrap/regist
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { foundCluster } from "#node/membership/founding.ts";
 import { clusterAccess, credentialsIn } from "#node/replace/cluster-access.ts";
-import type { Explanation, JoinerOptions, Start } from "#node/replace/joiner.ts";
+import type { Explanation, Start } from "#node/replace/joiner.ts";
+import type { JoinerOptions } from "#node/replace/joiner-options.ts";
 import { PeerProbe } from "#node/replace/peer-probe.ts";
 import { waitLog } from "#node/replace/wait-log.ts";
 import { memberId } from "#wire/proto/member-id.ts";

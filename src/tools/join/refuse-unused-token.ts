@@ -4,7 +4,7 @@ import { memberValue } from "#client/registration/initial-cluster.ts";
 import { TokenClient } from "#client/token-client.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { registrationMark } from "#node/bootstrap/registration-mark.ts";
-import type { JoinerOptions } from "#node/replace/joiner.ts";
+import type { JoinerOptions } from "#node/replace/joiner-options.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 
 /** A member with data starts after this long, even if the service has not answered. */

@@ -30,10 +30,10 @@ interface Side {
   readonly piped: readonly (readonly [string, string])[];
 }
 
-/** Never rejects. Resolves to a `Restart` if etcd must stop for a recovery, and otherwise when etcd has ended. */
-export type SideTask = (etcdEnded: AbortSignal) => Promise<Restart | undefined>;
+/** Never rejects. Resolves to a `Relaunch` if etcd must stop for a recovery, and otherwise when etcd has ended. */
+export type SideTask = (etcdEnded: AbortSignal) => Promise<Relaunch | undefined>;
 
-export interface Restart {
+export interface Relaunch {
   /** Turns false once another process has begun to start this member. */
   readonly isDue: () => boolean;
 }

@@ -5,7 +5,7 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { Member } from "#node/membership/member.ts";
 import { labelOf, sharesUrl } from "#node/replace/decide-join.ts";
-import { locked, POLL_MS, validMs } from "#node/replace/replacement.ts";
+import { locked, poll, validMs } from "#node/replace/replacement.ts";
 import type { JoinLock, RunningCluster } from "#node/replace/survey.ts";
 import type { JoinClock } from "#node/replace/wait-log.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -81,8 +81,8 @@ export class Departure {
           throw new RefusedError("removal_refused", decision.reason);
         if ("reason" in decision) throw new EnvironmentError("unavailable", decision.reason);
         // Only the lock proves that no machine is about to join with the former size.
-        if (decision.type === "done" && "id" in goal) return;
-        if (await locked(this.#cluster, (lock) => this.#step(goal, lock))) return;
+        if (decision.type === "done" && "id" in goal) return true;
+        if (await locked(this.#cluster, (lock) => this.#step(goal, lock))) return true;
       }
     });
   }
@@ -116,15 +116,7 @@ export class Departure {
     return decideLeave(goal, seen, this.#clock.now() >= this.#urgentAtMs);
   }
 
-  async #poll<T>(attempt: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (!(error instanceof EnvironmentError)) throw error;
-        this.#events.waits(error.message);
-      }
-      await this.#clock.sleep(POLL_MS);
-    }
+  #poll<T>(attempt: () => Promise<T>): Promise<T> {
+    return poll(this.#clock, ({ message }) => this.#events.waits(message), attempt);
   }
 }

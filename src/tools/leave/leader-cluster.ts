@@ -2,14 +2,12 @@
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Member } from "#node/membership/member.ts";
-import { alarmAdvice } from "#node/replace/alarm-advice.ts";
 import type { OperatorAccess } from "#node/replace/cluster-access.ts";
 import { votersOf } from "#node/replace/decide-join.ts";
-import { EtcdCluster, explained, Link } from "#node/replace/etcd-cluster.ts";
-import { JOIN_RECORD_KEY, LEFT_KEY, parseJoinRecord, withLeft } from "#node/replace/join-record.ts";
+import { LEFT_KEY, withLeft } from "#node/replace/join-record.ts";
+import { MemberLink } from "#node/replace/member-link.ts";
 import { StuckLeader } from "#node/replace/stuck-leader.ts";
 import type { JoinLock } from "#node/replace/survey.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -17,14 +15,12 @@ import type { Report } from "#wire/signed/messages.ts";
 import type { Roster } from "./decide-leave.ts";
 import type { ShrinkingCluster } from "./departure.ts";
 
-const TIMEOUT_MS = 5000;
-
 export class LeaderCluster implements ShrinkingCluster {
   readonly #clusterId: bigint;
   readonly #access: OperatorAccess;
   readonly #open = new Set<MemberConnection>();
   #members: readonly Member[];
-  #link: Link | undefined;
+  #link: MemberLink | undefined;
   #leaderId: bigint | undefined;
   #answering: ReadonlySet<bigint> = new Set();
   readonly #stuck = new StuckLeader(() => performance.now());
@@ -37,71 +33,49 @@ export class LeaderCluster implements ShrinkingCluster {
   }
 
   /** The connection of the last roster. */
-  get link(): Link {
+  get link(): MemberLink {
     return must(this.#link, () => "a lock or a change must follow a roster");
   }
 
   async roster(): Promise<Roster> {
     for (let isSecond = false; ; isSecond = true) {
       if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
-      // etcd 3.4 has no linearizable member list, but the list is current after a linearizable read.
-      const record = parseJoinRecord(await this.#get(JOIN_RECORD_KEY));
-      const { members } = await this.#call("list the members", Cluster.MemberList, { linearizable: true });
-      const { leader, errors } = await this.#call("find the leader", Maintenance.Status, {});
-      [this.#members, this.#leaderId] = [members, leader];
-      if (leader === this.link.connection.identity?.memberId)
-        return {
-          members,
-          record,
-          alarm: alarmAdvice(errors),
-          leaderId: leader,
-          healthy: await this.#healthy(),
-        };
+      const seen = await this.link.read();
+      [this.#members, this.#leaderId] = [seen.members, seen.leaderId];
+      if (seen.leaderId === this.link.memberId) return { ...seen, healthy: await this.#healthy() };
       // A lock that was taken through this connection can no longer allow a change.
       this.link.failure = "the leader has changed";
-      if (isSecond) throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(leader)}`);
+      if (isSecond)
+        throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(seen.leaderId)}`);
     }
   }
 
   tryLock(): Promise<JoinLock | undefined> {
-    return EtcdCluster.lockThrough(this.link);
+    return this.link.tryLock();
   }
 
   async remove(id: bigint, timeoutMs: number): Promise<void> {
-    const call = this.#call(`remove member ${formatId(id)}`, Cluster.MemberRemove, { id }, timeoutMs);
+    const call = this.link.call(
+      `cannot remove member ${formatId(id)}`,
+      Cluster.MemberRemove,
+      { id },
+      timeoutMs,
+    );
     await this.#stuck.watch(call, this.link.leadership(this.#members, this.#answering, id));
   }
 
   async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
-    await this.#call(
-      `make ${formatId(targetId)} the leader`,
-      Maintenance.MoveLeader,
-      { targetId },
-      timeoutMs,
-    );
+    const problem = `cannot make ${formatId(targetId)} the leader`;
+    await this.link.call(problem, Maintenance.MoveLeader, { targetId }, timeoutMs);
   }
 
   async markLeft(id: bigint): Promise<void> {
-    const value = withLeft(await this.#get(LEFT_KEY), id);
-    const put = this.link.keys.txn(
-      { compare: [], success: [{ type: "put", key: LEFT_KEY, value }] },
-      TIMEOUT_MS,
-    );
-    await explained(`cannot write ${LEFT_KEY}`, put);
+    await this.link.put(LEFT_KEY, withLeft(await this.link.get(LEFT_KEY), id));
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#open) connection.close();
-  }
-
-  #call<Q, R>(verb: string, method: ClientMethod<Q, R>, request: Q, timeoutMs = TIMEOUT_MS): Promise<R> {
-    return explained(`cannot ${verb}`, this.link.call(method, request, { timeoutMs }));
-  }
-
-  async #get(key: string): Promise<string> {
-    const { pairs } = await explained(`cannot read ${key}`, this.link.keys.range({ key }, TIMEOUT_MS));
-    return pairs[0]?.value ?? "";
   }
 
   async #connect(): Promise<void> {
@@ -115,7 +89,7 @@ export class LeaderCluster implements ShrinkingCluster {
       throw new EnvironmentError("unavailable", `no member that has a leader answers: ${reasons}`);
     });
     for (const attempt of attempts) void attempt.then((it) => it === first || this.#drop(it), Boolean);
-    this.#link = new Link(first);
+    this.#link = new MemberLink(first);
   }
 
   async #healthy(): Promise<ReadonlySet<bigint>> {

@@ -39,7 +39,7 @@ function newcomerAt(
   const access = clusterAccess(config, credentialsIn(environment));
   const ending = new AbortController();
   const probe = new PeerProbe(config, access, [], ending.signal);
-  const cluster = new EtcdCluster({ listed: () => Promise.resolve([]), ...location }, access, probe);
+  const cluster = new EtcdCluster(location, access, probe);
   lab.onClose(() => [ending.abort(), cluster.close()]);
   const sleep = (): Promise<void> => Promise.resolve(ending.signal.throwIfAborted());
   return {

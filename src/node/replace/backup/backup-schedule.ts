@@ -1,6 +1,6 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 import type { BackupResults } from "#client/signed/backup-results.ts";
-import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
+import { hasCode, isExpected, RefusedError } from "#lib/errors.ts";
 import { type BackupInfo, newestFirst } from "#wire/backup/backup-info.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 
@@ -54,7 +54,7 @@ export class BackupSchedule {
       [this.#failures, this.#waitedMs] = [0, 0];
       return pauseMs;
     } catch (error) {
-      if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+      if (!isExpected(error)) throw error;
       if (hasCode(error, "cluster_unavailable") && (this.#waitedMs += POLL_MS) < PATIENCE_MS) return POLL_MS;
       const { name, intervalMs, results, onFailure } = this.#options;
       onFailure(error);

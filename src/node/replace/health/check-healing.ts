@@ -1,9 +1,9 @@
 /** Takes a newcomer's first steps from a running member, so that wrong settings show long before a member dies. */
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { clusterAccess } from "../cluster-access.ts";
+import { EnvironmentError, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
+import { clockUntil } from "../clock-until.ts";
+import { closing } from "../closing.ts";
 import { EtcdCluster } from "../etcd-cluster.ts";
-import { clockUntil, closing, type JoinerOptions } from "../joiner.ts";
-import { PeerProbe } from "../peer-probe.ts";
+import type { JoinerOptions } from "../joiner-options.ts";
 import { ADVERTISE_ADVICE, explainFailure, hidesClientUrls } from "./explain-failure.ts";
 
 const RETRY_MS = { quick: 5000, slow: 60_000 };
@@ -18,7 +18,7 @@ export async function checkHealing(
   clusterId: bigint,
   found: (fault: string | undefined) => void,
 ): Promise<void> {
-  const { config, credentials, logger, signal } = options;
+  const { config, logger, signal } = options;
   let logged: string | undefined;
   const fail = (fault: string, cause = fault): void => {
     // A report has room for the first member's failure and the advice.
@@ -30,10 +30,8 @@ export async function checkHealing(
   const { advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = config;
   if (hidesClientUrls({ peerUrls, clientUrls }))
     return fail(`other machines cannot reach the client URL ${clientUrls.join(",")}; ${ADVERTISE_ADVICE}`);
-  const access = clusterAccess(config, credentials);
-  const location = { id: clusterId, peerUrls, listed: () => Promise.resolve([]) };
   for (let attempts = 1; ; attempts++) {
-    const cluster = new EtcdCluster(location, access, new PeerProbe(config, access, [], signal));
+    const cluster = EtcdCluster.ofOwnMember(options, clusterId);
     try {
       await closing(cluster, signal, async () => {
         const { traffic } = await cluster.survey();
@@ -44,8 +42,7 @@ export async function checkHealing(
       if (logged !== undefined) logger.info("a new machine with these settings can now replace a member");
       return found(undefined);
     } catch (error) {
-      if (signal.aborted || !(error instanceof RefusedError || error instanceof EnvironmentError))
-        throw error;
+      if (signal.aborted || !isExpected(error)) throw error;
       const cause = error instanceof RefusedError ? error.code : explainFailure(messageOf(error)).cause;
       // A lost quorum is no fault of the settings.
       if (cause === "no_leader") attempts = 0;

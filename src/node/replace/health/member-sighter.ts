@@ -4,8 +4,9 @@ import { probeConnection } from "#wire/client/probe-connection.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
 import type { MemberHealth, ReportedMember } from "#wire/signed/messages.ts";
+import { clockUntil } from "../clock-until.ts";
 import { type ClusterAccess, clusterAccess } from "../cluster-access.ts";
-import { clockUntil, type JoinerOptions } from "../joiner.ts";
+import type { JoinerOptions } from "../joiner-options.ts";
 import { PeerProbe } from "../peer-probe.ts";
 import { hidesClientUrls } from "./explain-failure.ts";
 

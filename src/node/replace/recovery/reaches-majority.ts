@@ -1,7 +1,7 @@
 /** Looks for a quorum without a login, which would itself need one. Pure. */
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Report } from "#wire/signed/messages.ts";
-import type { MemberIdentity, StandbyPorts } from "./standby-ports.ts";
+import type { StandbyPorts, StoredIdentity } from "./standby-ports.ts";
 
 /**
  * Whether a majority of the voters answers on its peer URLs, by any answering member's own list.
@@ -10,7 +10,7 @@ import type { MemberIdentity, StandbyPorts } from "./standby-ports.ts";
 export async function reachesMajority(
   probe: StandbyPorts["probe"],
   report: Pick<Report, "clusterId" | "members"> | undefined,
-  own: (MemberIdentity & { readonly peerUrls: readonly string[] }) | undefined,
+  own: (StoredIdentity & { readonly peerUrls: readonly string[] }) | undefined,
 ): Promise<boolean> {
   type Views = ReturnType<typeof probe.views>;
   const asked = new Map<string, Views>();

@@ -16,7 +16,7 @@ import {
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { REPORT_FILE, reportMemory } from "#client/signed/report-memory.ts";
 import { verifyAs } from "#client/signed/verify-state.ts";
-import { codeOf, EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, hasCode, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -33,7 +33,7 @@ import type { Backup, BackupStore } from "#wire/backup/backup-store.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { RecoverySource, Report } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { ClusterFilter, KeptReport, MemberIdentity, RecoveryDisk } from "./standby-ports.ts";
+import type { ClusterFilter, KeptReport, RecoveryDisk, StoredIdentity } from "./standby-ports.ts";
 
 export interface RecoveryFolderOptions {
   readonly config: NodeConfig;
@@ -52,7 +52,7 @@ export class RecoveryFolder implements RecoveryDisk {
   readonly #own: DataPaths;
   readonly #staged: DataPaths;
   #lock: DataDirLock | undefined;
-  #member: (MemberIdentity & { readonly ino: bigint }) | undefined;
+  #member: (StoredIdentity & { readonly ino: bigint }) | undefined;
   #position: RecoverySource | undefined;
 
   constructor(options: RecoveryFolderOptions) {
@@ -76,7 +76,7 @@ export class RecoveryFolder implements RecoveryDisk {
     onDisk(() => this.#mark(STOPPED));
   }
 
-  member(): MemberIdentity | undefined {
+  member(): StoredIdentity | undefined {
     try {
       // A log that was moved aside keeps its inode, so a new log has another.
       const { ino } = statSync(this.#own.wal, { bigint: true });
@@ -295,7 +295,7 @@ function onDisk<T>(work: () => T): T {
 }
 
 function diskError(cause: unknown): unknown {
-  if (cause instanceof EnvironmentError || cause instanceof RefusedError || !codeOf(cause)) return cause;
+  if (isExpected(cause) || !codeOf(cause)) return cause;
   return new EnvironmentError(
     "data_dir",
     `cannot prepare a recovery in the data directory: ${messageOf(cause)}`,

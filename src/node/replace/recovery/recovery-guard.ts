@@ -1,13 +1,14 @@
 /** Connects `Standby` to a machine's disk, network and token, for both `quorate join` and `quorate node`. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { isExpected } from "#lib/errors.ts";
 import { encryptedFormat } from "#wire/backup/backup-format.ts";
 import { BackupStore } from "#wire/backup/backup-store.ts";
 import { openDestination } from "#wire/backup/open-destination.ts";
 import { persist, RETRY_MS } from "../accompany-member.ts";
+import { clockUntil } from "../clock-until.ts";
 import { clusterAccess, credentialsIn } from "../cluster-access.ts";
-import { clockUntil, type JoinerOptions } from "../joiner.ts";
+import type { JoinerOptions } from "../joiner-options.ts";
 import { PeerProbe } from "../peer-probe.ts";
 import { signedTokenOf } from "../signed-token-of.ts";
 import { RecoveryFolder } from "./recovery-folder.ts";
@@ -79,7 +80,7 @@ export class RecoveryGuard {
       this.#open();
       return true;
     } catch (error) {
-      if (!(error instanceof EnvironmentError || error instanceof RefusedError)) throw error;
+      if (!isExpected(error)) throw error;
       return false;
     }
   }

@@ -6,7 +6,7 @@ import type { JoinClock, JoinLogger } from "../wait-log.ts";
 export type KeptReport = Report & { readonly envelope: Envelope };
 
 /** Both are lower-case hex. */
-export interface MemberIdentity {
+export interface StoredIdentity {
   readonly clusterId: string;
   readonly memberId: string;
 }
@@ -17,7 +17,7 @@ export type ClusterFilter = (clusterId: string) => boolean;
 /** Every method may throw EnvironmentError or RefusedError. */
 export interface RecoveryDisk {
   /** Undefined without a readable log. */
-  member(): MemberIdentity | undefined;
+  member(): StoredIdentity | undefined;
   /** The report in the member's folder. */
   report(): KeptReport | undefined;
   keep(report: KeptReport): void;

@@ -3,7 +3,7 @@
  * the data of a replaced cluster. Pure: the simulator runs this class with its own disk, network and service.
  */
 import { nextReport, type ReportContent, trustedReport } from "#client/signed/next-report.ts";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { isExpected, messageOf } from "#lib/errors.ts";
 import {
   type Descriptor,
   isValidAt,
@@ -17,7 +17,7 @@ import {
 import { reportedText } from "#wire/signed/parse-message.ts";
 import { waitLog } from "../wait-log.ts";
 import { reachesMajority } from "./reaches-majority.ts";
-import type { KeptReport, MemberIdentity, StandbyPorts } from "./standby-ports.ts";
+import type { KeptReport, StandbyPorts, StoredIdentity } from "./standby-ports.ts";
 
 const POLL_MS = 2000;
 /** How often the token is read while a majority answers. `quorate recover` waits longer than this for offers. */
@@ -41,7 +41,7 @@ export class Standby {
   #report: KeptReport | undefined;
   #descriptor: Descriptor | undefined;
   #recovery: readonly Message[] = [];
-  #member: MemberIdentity | undefined;
+  #member: StoredIdentity | undefined;
   /** The result of checking the backups, and the roll call that caused it. */
   #search: { readonly call: number; answer: Answer } | undefined;
   /** Why this machine has given up the order for a roll call. */
@@ -83,15 +83,15 @@ export class Standby {
 
   /**
    * Runs before every start. Afterwards, the disk has no data, or data of a cluster that is not known to be replaced.
-   * @param isExpected Whether `watch` has stopped the member, which makes it worth waiting for a slow service.
+   * @param wasStopped Whether `watch` has stopped the member, which makes it worth waiting for a slow service.
    */
-  async settle(isExpected: boolean): Promise<void> {
+  async settle(wasStopped: boolean): Promise<void> {
     const { clock, disk, logger } = this.#ports;
     await this.#commit(undefined);
     this.#member = disk.member();
-    if (!isExpected && this.#member === undefined) return;
+    if (!wasStopped && this.#member === undefined) return;
     this.#report = trustedReport(disk.report(), this.#report);
-    await Promise.race([this.#read(), ...(isExpected ? [] : [clock.sleep(START_READ_MS)])]);
+    await Promise.race([this.#read(), ...(wasStopped ? [] : [clock.sleep(START_READ_MS)])]);
     const wait = waitLog(logger, clock.now);
     for (; ; await this.#read()) {
       const order = await this.#acceptedOrder();
@@ -134,7 +134,7 @@ export class Standby {
         this.#giveUp(order, "the quorum has returned, or the order is no longer valid");
     } catch (error) {
       // Once the report may have been sent, only `#commit` may decide.
-      if (staging.isOver || !isExpectedError(error)) throw error;
+      if (staging.isOver || !isExpected(error)) throw error;
       disk.discard();
       this.#giveUp(order, messageOf(error));
     } finally {
@@ -186,7 +186,7 @@ export class Standby {
       else if (order === undefined || (this.#report?.generation ?? 0) >= generation) break;
       else if (this.#isQuorumOffered(order)) break;
       else if ((await this.#hasQuorum()) || !isValidAt(order, clock.date())) break;
-      else await token.post(envelope).catch((error: unknown) => wait(explained(error)));
+      else await token.post(envelope).catch((error: unknown) => wait(reasonOf(error)));
     }
     if (isAccepted) disk.install();
     else disk.discard();
@@ -232,7 +232,7 @@ export class Standby {
     try {
       if (this.#member !== undefined && this.#isOurs(this.#member.clusterId)) own = disk.position();
     } catch (error) {
-      problem = explained(error);
+      problem = reasonOf(error);
     }
     if (this.#search?.call !== call) {
       const search = { call, answer: { state: "searching" } as Answer };
@@ -266,7 +266,7 @@ export class Standby {
       clusterId: clusterId !== undefined && this.#isOurs(clusterId) ? clusterId : undefined,
       generation: this.#report?.generation ?? 0,
     } as const;
-    await token.post(offer).catch(explained);
+    await token.post(offer).catch(reasonOf);
   }
 
   #hasQuorum(): Promise<boolean> {
@@ -295,7 +295,7 @@ export class Standby {
       if (this.#report !== undefined && this.#isReplaced()) disk.keep(this.#report);
       return undefined;
     } catch (error) {
-      return explained(error);
+      return reasonOf(error);
     }
   }
 
@@ -328,11 +328,8 @@ export class Standby {
 const summaryOf = ({ call, state, source, problem }: Answer & Pick<Offer, "call">): string =>
   JSON.stringify([call, state, source?.revision, source?.index, problem]);
 
-const isExpectedError = (error: unknown): boolean =>
-  error instanceof EnvironmentError || error instanceof RefusedError;
-
 /** @throws the error if it is a bug, or an abort. */
-function explained(error: unknown): string {
-  if (!isExpectedError(error)) throw error;
+function reasonOf(error: unknown): string {
+  if (!isExpected(error)) throw error;
   return messageOf(error);
 }

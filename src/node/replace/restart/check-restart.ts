@@ -2,16 +2,19 @@
 import { setMaxListeners } from "node:events";
 import { trustedReport } from "#client/signed/next-report.ts";
 import { reportMemory } from "#client/signed/report-memory.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { isExpected, RefusedError } from "#lib/errors.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { inspectData, type StoredData } from "#node/member/data/inspect-data.ts";
 import { moveDataAside } from "#node/member/data/move-data-aside.ts";
 import type { Member } from "#node/membership/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { clockUntil } from "../clock-until.ts";
+import { closing } from "../closing.ts";
 import { clusterAccess } from "../cluster-access.ts";
 import { EtcdCluster } from "../etcd-cluster.ts";
-import { clockUntil, closing, type JoinerOptions, newcomerOf } from "../joiner.ts";
+import { newcomerOf } from "../joiner.ts";
+import type { JoinerOptions } from "../joiner-options.ts";
 import { PeerProbe } from "../peer-probe.ts";
 import type { RecoveryGuard } from "../recovery/recovery-guard.ts";
 import { signedTokenOf } from "../signed-token-of.ts";
@@ -73,8 +76,7 @@ async function judgeRestart(
     return await judge({ ...options, signal }, data, guard);
   } catch (error) {
     // A member starts even with a wrong secret or wrong credentials, and the work beside it logs them.
-    if (data.type === "member" && (error instanceof RefusedError || error instanceof EnvironmentError))
-      return START;
+    if (data.type === "member" && isExpected(error)) return START;
     throw error;
   } finally {
     ending.abort();
@@ -128,11 +130,7 @@ async function judge(
     return Promise.any([...new Set([...peerUrls, ...stored])].map(ask)).catch(() => undefined);
   };
   const isServing = async (member: Member): Promise<boolean> => (await probe.traffic([member])).size > 0;
-  const cluster = new EtcdCluster(
-    { id: self.clusterId, peerUrls, listed: () => Promise.resolve([]) },
-    access,
-    probe,
-  );
+  const cluster = new EtcdCluster({ id: self.clusterId, peerUrls }, access, probe);
   return closing(cluster, signal, () =>
     new Restart(self, { cluster, glance, isServing, clock }).decide(guard === undefined),
   );
