@@ -23,10 +23,10 @@ import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
 import { logPublicNotices } from "./public-notices.ts";
 import { openRegistry } from "./registry/open-registry.ts";
-import type { Discovery } from "./service/discovery-port.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";
+import type { Discovery } from "./service/service.ts";
 import { createDiscovery } from "./service/service.ts";
 import { createV3Service } from "./v3/service.ts";
 

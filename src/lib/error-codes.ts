@@ -4,9 +4,6 @@
  */
 export type ErrorCode = RefusalCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
 
-/** A table that must have a row for each of the service's refusals, and that can be asked for any code. */
-export type ByRefusalCode<T> = Readonly<Record<RefusalCode, T> & Partial<Record<ErrorCode, T>>>;
-
 /** The reasons for which the discovery service's rules refuse a request. Each protocol maps them to its statuses. */
 export type RefusalCode =
   // creating a token

@@ -7,7 +7,7 @@ import type { Cluster } from "../rules/cluster.ts";
 import { dnsLabelOf } from "../rules/dns-label.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isHashedLabel, isWithin, normalName } from "../rules/domain-name.ts";
-import type { Discovery } from "../service/discovery-port.ts";
+import type { Discovery } from "../service/service.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
 import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";

@@ -3,7 +3,7 @@
  */
 
 import { clientMessageOf } from "../registry/store.ts";
-import type { Discovery } from "../service/discovery-port.ts";
+import type { Discovery } from "../service/service.ts";
 
 const CACHE_MS = 1000;
 

@@ -4,8 +4,8 @@
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { TOO_MANY_WAIT } from "../access/open-polls.ts";
-import type { WaitOutcome, WaitRequest } from "../service/discovery-port.ts";
 import { logFailure } from "../service/log-failure.ts";
+import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { abortResponse } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
@@ -89,7 +89,7 @@ async function outcomeOf({ discovery, logger }: HttpServices, request: WaitReque
   } catch (error) {
     logFailure(logger, "GET /TOKEN?wait=true", error);
     await delay(UNREADABLE_PAUSE_MS, undefined, { signal: request.signal }).catch(() => undefined);
-    return { type: "quiet", index: discovery.baseIndex };
+    return { type: "quiet" };
   }
 }
 

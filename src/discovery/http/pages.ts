@@ -6,7 +6,7 @@ import type { About } from "#wire/discovery/about.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { assetName, findAsset } from "#wire/web/assets.ts";
 import { clientMessageOf } from "../registry/store.ts";
-import type { Discovery } from "../service/discovery-port.ts";
+import type { Discovery } from "../service/service.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import { durationText } from "./browser/time-text.ts";
 import type { HttpHandler } from "./context.ts";

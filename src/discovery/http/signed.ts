@@ -3,12 +3,11 @@ import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { SignedState } from "#wire/signed/messages.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import type { Token } from "../rules/cluster.ts";
+import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
-import type { Accepted } from "../service/discovery-port.ts";
 import { type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { keyNamesOf } from "./key-path.ts";
@@ -37,7 +36,11 @@ export function serveSigned(services: HttpServices): HttpMiddleware {
   };
 }
 
-type Answer = Pick<Accepted, "cluster" | "index">;
+interface Answer {
+  /** Undefined after a deletion. */
+  readonly cluster: Cluster | undefined;
+  readonly index: number;
+}
 
 async function read({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
   const found = await discovery.find(token);
@@ -62,7 +65,8 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
     caller ??= access.creator(credentials, "pass it with --access-key-file");
     return caller;
   };
-  const { cluster, plan, index } = await discovery.accept({ ...verified, from, creator });
+  const { result, index } = await discovery.accept({ ...verified, from, creator });
+  const { after: cluster, plan } = result;
   if (plan !== undefined) metrics.registered(plan.role, plan.created);
   return { cluster, index };
 }

@@ -3,28 +3,10 @@
  * explanation.
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
-import type { ByRefusalCode, ErrorCode } from "#lib/error-codes.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { REFUSAL_STATUSES } from "../service/refusal-statuses.ts";
 
-export type V2RefusalName =
-  | "keyNotFound"
-  | "deleted"
-  | "alreadyExists"
-  | "conflict"
-  | "readOnly"
-  | "unauthorized"
-  | "invalidField"
-  | "otherParameters"
-  | "invalidForm"
-  | "bodyTooLarge"
-  | "needsHttps"
-  | "methodNotAllowed"
-  | "tooManyRequests"
-  | "notStored"
-  | "unavailable";
-
-export const V2_ERRORS: Readonly<
-  Record<V2RefusalName, { status: number; errorCode: number; message: string }>
-> = {
+export const V2_ERRORS = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
   deleted: { status: 410, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
@@ -45,50 +27,11 @@ export const V2_ERRORS: Readonly<
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },
 };
 
-const BY_CODE: ByRefusalCode<V2RefusalName> = {
-  size_out_of_range: "invalidField",
-  bad_declaration: "invalidField",
-  bad_label: "invalidField",
-  bad_srv_name: "invalidField",
-  bad_domain: "invalidField",
-  domain_not_allowed: "readOnly",
-  domain_taken: "conflict",
-  idempotency_key_spent: "deleted",
-  idempotency_key_used: "otherParameters",
-  size_fixed: "readOnly",
-  token_unknown: "keyNotFound",
-  token_expired: "keyNotFound",
-  token_retired: "keyNotFound",
-  value_malformed: "invalidField",
-  member_exists: "alreadyExists",
-  name_taken: "invalidField",
-  url_taken: "invalidField",
-  loopback_url: "invalidField",
-  defaulted_url: "invalidField",
-  discovery_url_mismatch: "invalidField",
-  protocol_mismatch: "invalidField",
-  too_many_members: "readOnly",
-  too_many_requests: "tooManyRequests",
-  storage_full: "tooManyRequests",
-  share_used: "tooManyRequests",
-  member_unknown: "keyNotFound",
-  sealed: "readOnly",
-  waited_for: "readOnly",
-  too_many_removals: "readOnly",
-  signed_only: "readOnly",
-  bad_signature: "readOnly",
-  wrong_clock: "invalidField",
-  window_ended: "readOnly",
-  report_stale: "conflict",
-  key_required: "unauthorized",
-  admin_disabled: "readOnly",
-  bad_cursor: "invalidField",
-  bad_extension: "invalidField",
-};
+export type V2RefusalName = keyof typeof V2_ERRORS;
 
 /** Codes that the rules do not define come from parameter parsing. */
 export function errorNameOf(code: ErrorCode): V2RefusalName {
-  return BY_CODE[code] ?? "invalidField";
+  return REFUSAL_STATUSES[code]?.[0] ?? "invalidField";
 }
 
 export function statusOf(name: V2RefusalName): number {

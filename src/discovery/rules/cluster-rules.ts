@@ -63,6 +63,18 @@ export interface Moment {
   readonly nextIndex: number;
 }
 
+/** The effect of a request on its token. */
+export interface Outcome {
+  /** The token afterwards. It is the input object itself if nothing needs to be stored. */
+  readonly state: Cluster | Tombstone;
+  /** The number of indexes used. Default: 0. */
+  readonly events?: number;
+  /** Whether the token has paid for this change in advance. */
+  readonly isPrepaid?: boolean;
+  /** Set if a signed message has added a founder. */
+  readonly plan?: RegistrationPlan;
+}
+
 // ---- creating
 
 /**

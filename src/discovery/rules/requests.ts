@@ -11,7 +11,7 @@ export interface Declaration {
 /** The client behind a request, as access.ts has identified it. */
 export interface Caller {
   readonly from: string;
-  readonly keyName?: string;
+  readonly keyName?: string | undefined;
   /** Throws unless the client may change this cluster. It runs inside the decision, as a custom token can change owners. */
   readonly authorize?: (cluster: Cluster) => void;
 }

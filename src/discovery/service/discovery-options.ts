@@ -21,8 +21,6 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
-  /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
-  readonly maxWaits?: number;
   /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
   readonly logger?: Logger;

@@ -3,11 +3,10 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { Purpose } from "#wire/signed/messages.ts";
-import { sameMembers } from "#wire/signed/messages.ts";
+import { type Purpose, sameMembers } from "#wire/signed/messages.ts";
 import { type Counts, durationClassOf } from "../rules/activity.ts";
-import { type Cluster, isSealed, type Token } from "../rules/cluster.ts";
-import type { RegistrationPlan } from "../rules/cluster-rules.ts";
+import { type Cluster, isSealed, type Member, type Token } from "../rules/cluster.ts";
+import type { Outcome, RegistrationPlan } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
 import { wantedSizeOf } from "../rules/signed/current-members.ts";
 import { reportOf } from "../rules/signed/stored-messages.ts";
@@ -43,15 +42,14 @@ export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
 };
 type Subject = Pick<Cluster, "token" | "label">;
 
-/** A message's effect on its signed token. */
-interface SignedChange {
-  /** Undefined if the message created the token. */
+/** A request's effect on its token. */
+export interface TokenChange extends Pick<Outcome, "plan"> {
+  /** Undefined if the request created the token. */
   readonly before: Cluster | undefined;
   /** Undefined after a deletion. */
   readonly after: Cluster | undefined;
   /** The expired cluster that the new one has replaced. */
   readonly ended: Cluster | undefined;
-  readonly plan: RegistrationPlan | undefined;
 }
 
 /** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
@@ -103,28 +101,27 @@ export class EventLog {
   registered({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
     if (!isFirstContact) return;
     const { name, id, protocol, from } = member;
-    this.write(
-      "member registered",
-      cluster,
-      { from },
-      { name: withoutTokens(name, cluster), id, protocol, role, ...progressOf(cluster) },
-    );
+    const fields = { name: withoutTokens(name, cluster), id, protocol, role, ...progressOf(cluster) };
+    this.write("member registered", cluster, { from }, fields);
     if (!created || cluster.sealedIndex !== member.createdIndex) return;
     this.#completed(cluster);
     this.#count(durationClassOf(member.registeredAt - cluster.createdAt));
   }
 
-  accepted({ before, after, ended, plan }: SignedChange, from: string): void {
-    if (ended !== undefined) this.write("token expired", ended, undefined, progressOf(ended));
-    if (after === undefined)
-      return this.write("token deleted", before, { from }, before && progressOf(before));
-    if (before === undefined)
-      this.created(after, { from, ...(after.createdBy && { keyName: after.createdBy }) });
-    if (plan !== undefined) this.registered(plan);
-    this.#followed(before, after, { from });
+  removed(cluster: Cluster, { name, id }: Member, caller: Caller | undefined): void {
+    const fields = { name: withoutTokens(name, cluster), id, ...progressOf(cluster) };
+    this.write("member deleted", cluster, caller, fields);
   }
 
-  #followed(before: Cluster | undefined, after: Cluster, caller: Caller): void {
+  expired(cluster: Cluster): void {
+    this.write("token expired", cluster, undefined, progressOf(cluster));
+  }
+
+  changed({ before, after, ended, plan }: TokenChange, caller: Caller | undefined): void {
+    if (ended !== undefined) this.expired(ended);
+    if (after === undefined) return this.write("token deleted", before, caller, before && progressOf(before));
+    if (before === undefined) this.created(after, caller && { from: caller.from, keyName: after.createdBy });
+    if (plan !== undefined) this.registered(plan);
     const [last, report] = [before && reportOf(before), reportOf(after)];
     if (report === undefined) return;
     const { clusterId, generation, members, size } = report;
@@ -170,12 +167,12 @@ export class EventLog {
   }
 }
 
-export function progressOf({ members, size }: Cluster): LogFields {
+function progressOf({ members, size }: Cluster): LogFields {
   return { registered: members.length, size };
 }
 
 /** A reason can quote discovery URLs in any spelling, and peer URLs that contain the token's DNS name. */
-export function withoutTokens(text: string, subject: Subject | undefined): string {
+function withoutTokens(text: string, subject: Subject | undefined): string {
   const hidden = text.replaceAll(/(:\/\/[^\s/"]*\/)[^\s",;]+/g, "$1…").replaceAll(/[0-9a-f]{32,}/gi, "TOKEN");
   const name = subject?.token.slice(subject.token.lastIndexOf("/") + 1) ?? "";
   // A short name is no secret, and replacing it would garble ordinary words.

@@ -1,21 +1,31 @@
 /** The open long polls. Each ends when a change answers it, it times out, its token expires or its client disconnects. */
 import { timerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { Freshness, Registry } from "../registry/registry.ts";
-import type { Cluster, Token } from "../rules/cluster.ts";
-import { isExpired, type Rules, tombstoneOf } from "../rules/cluster-rules.ts";
+import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
+import { isExpired } from "../rules/cluster-rules.ts";
 import { answerFromHistory } from "../rules/poll-answer.ts";
-import type { TokenLookup, WaitOutcome, WaitRequest } from "./discovery-port.ts";
+import type { LiveTokens } from "./live-tokens.ts";
 import { TokenWaiters } from "./token-waiters.ts";
 
-export interface LongPollOptions {
-  readonly registry: Pick<Registry, "listeners">;
-  readonly rules: Rules;
-  readonly find: (token: Token, freshness: Freshness) => Promise<TokenLookup>;
-  /** Returns the time by which expiry is judged. */
-  readonly now: () => number;
-  readonly maxWaits: number | undefined;
+export interface WaitRequest {
+  readonly token: Token;
+  /** The member to wait for. Undefined waits for any member. */
+  readonly id: MemberId | undefined;
+  /** The index of the first wanted event. 0 waits for the next event. */
+  readonly waitIndex: number;
+  readonly timeoutMs: number;
+  /** Aborted when the client disconnects. */
+  readonly signal: AbortSignal;
 }
+
+export type WaitOutcome =
+  | { readonly type: "event"; readonly member: Member; readonly index: number }
+  /** The poll timed out or the service is stopping. The client gets an empty 200 and polls again. */
+  | { readonly type: "quiet" }
+  /** The client has seen a member that is now deleted. Breaking its connection makes it reread the token. */
+  | { readonly type: "stale" }
+  /** The token does not exist any more. The client's next request gets the reason. */
+  | { readonly type: "gone" };
 
 interface LongPoll extends WaitRequest {
   /** The index at which the token was read. */
@@ -25,14 +35,13 @@ interface LongPoll extends WaitRequest {
 }
 
 export class LongPolls {
-  readonly #options: LongPollOptions;
-  readonly #polls: TokenWaiters<LongPoll>;
+  readonly #tokens: LiveTokens;
+  readonly #polls = new TokenWaiters<LongPoll>((poll) => poll.end());
   #isClosed = false;
 
-  constructor(options: LongPollOptions) {
-    this.#options = options;
-    this.#polls = new TokenWaiters((poll) => poll.end(), options.maxWaits);
-    options.registry.listeners.add((change, index) => this.#wake(change, index), {
+  constructor(tokens: LiveTokens) {
+    this.#tokens = tokens;
+    tokens.onChange((change, index) => this.#wake(change, index), {
       onReset: () => {
         for (const poll of this.#polls.all()) this.#reread(poll).catch(() => poll.end());
       },
@@ -44,27 +53,26 @@ export class LongPolls {
   }
 
   async wait(request: WaitRequest): Promise<WaitOutcome> {
-    const found = await this.#options.find(request.token, request.waitIndex === 0 ? "current" : "watched");
+    const found = await this.#tokens.find(request.token, request.waitIndex === 0 ? "current" : "watched");
     // The rest of this method must be synchronous, or the poll could miss a change.
     const { index } = found;
-    if (found.type !== "live") return { type: "gone", tombstone: found.tombstone, index };
+    if (found.type !== "live") return { type: "gone" };
     const pinned = { ...request, waitIndex: request.waitIndex === 0 ? index + 1 : request.waitIndex };
     const answer = answerOf(found.cluster, pinned, index);
     if (answer !== undefined) return answer;
-    if (this.#isClosed || request.signal.aborted) return { type: "quiet", index };
+    if (this.#isClosed || request.signal.aborted) return { type: "quiet" };
     return this.#open(found.cluster, pinned, index);
   }
 
   /** Ends all polls quietly, including later ones. */
   close(): void {
     this.#isClosed = true;
-    this.#polls.evictAll();
+    for (const poll of this.#polls.all()) poll.end();
   }
 
   #open(cluster: Cluster, request: WaitRequest, index: number): Promise<WaitOutcome> {
-    const { now } = this.#options;
     const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
-    const end = (outcome: WaitOutcome = { type: "quiet", index }): void => {
+    const end = (outcome: WaitOutcome = { type: "quiet" }): void => {
       clearTimeout(timer);
       request.signal.removeEventListener("abort", endQuietly);
       this.#polls.delete(poll);
@@ -74,43 +82,38 @@ export class LongPolls {
     const endQuietly = (): void => end();
     const onTimeout = (): void => {
       // The token may have been extended since it was read.
-      if (isExpired(cluster, now())) this.#reread(poll).then(endQuietly, endQuietly);
+      if (isExpired(cluster, this.#tokens.now())) this.#reread(poll).then(endQuietly, endQuietly);
       else end();
     };
-    const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - now();
+    const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#tokens.now();
     const timer = setTimeout(onTimeout, timerMs(Math.min(request.timeoutMs, lifeMs))).unref();
     request.signal.addEventListener("abort", endQuietly);
     this.#polls.add(poll);
     return promise;
   }
 
-  #wake({ token, before, after }: ClusterChange, index: number): void {
+  #wake({ token, after }: ClusterChange, index: number): void {
     for (const poll of this.#polls.of(token)) {
       // The read included its own index, which a new life of a token can share with the end of the previous one.
       if (index <= poll.index) continue;
-      const outcome =
-        after === undefined ? before && this.#gone(before, index) : answerOf(after, poll, index);
+      const outcome = after === undefined ? ({ type: "gone" } as const) : answerOf(after, poll, index);
       if (outcome !== undefined) poll.end(outcome);
     }
   }
 
   async #reread(poll: LongPoll): Promise<void> {
-    const found = await this.#options.find(poll.token, "current");
+    const found = await this.#tokens.find(poll.token);
     const { index } = found;
-    if (found.type !== "live") return poll.end({ type: "gone", tombstone: found.tombstone, index });
+    if (found.type !== "live") return poll.end({ type: "gone" });
     // The client has counted members that were lost in a restore, or that belong to an earlier life of the token.
     if (index < poll.index || found.cluster.createdIndex > poll.index) return poll.end({ type: "stale" });
     const outcome = answerOf(found.cluster, poll, index);
     if (outcome !== undefined) poll.end(outcome);
-  }
-
-  #gone(cluster: Cluster, index: number): WaitOutcome {
-    return { type: "gone", tombstone: tombstoneOf(this.#options.rules, cluster, this.#options.now()), index };
   }
 }
 
 function answerOf(cluster: Cluster, { id, waitIndex }: WaitRequest, index: number): WaitOutcome | undefined {
   const answer = answerFromHistory(cluster, id, waitIndex);
   if (answer.type === "none") return undefined;
-  return answer.type === "stale" ? answer : { type: "event", member: answer.member, cluster, index };
+  return answer.type === "stale" ? answer : { ...answer, index };
 }

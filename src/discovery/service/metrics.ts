@@ -7,7 +7,7 @@ import { type Counter, Registry as MetricRegistry } from "prom-client";
 import { Metrics, type Sample } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
-import type { Discovery } from "./discovery-port.ts";
+import type { Discovery } from "./service.ts";
 
 export type EndpointLabel = "new" | "token" | "health";
 

@@ -6,8 +6,8 @@ import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { RateLimit } from "../access/rate-limit.ts";
-import type { Discovery } from "./discovery-port.ts";
 import type { ServiceMetrics } from "./metrics.ts";
+import type { Discovery } from "./service.ts";
 
 export interface ProtocolServices {
   readonly access: Access;

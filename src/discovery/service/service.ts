@@ -1,16 +1,16 @@
 /**
- * The discovery service, which connects the rules (../rules) to a registry (../registry). It is the same for
- * every store. Every result, even a refusal, waits until the state it was based on is durable.
+ * The discovery service, which connects the rules (../rules) to a registry (../registry). It is the same for every store.
+ * Every result, even a refusal, waits until the state it was based on is durable.
  */
 
 import { customAlphabet } from "nanoid";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { ExpiryClock } from "#lib/expiry-clock.ts";
+import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
-import type { ClusterPage, Decide, Decision, Freshness, Registry, Updated } from "../registry/registry.ts";
-import { isOutage, type StoreStats } from "../registry/store.ts";
-import type { Cluster, MemberId, Token } from "../rules/cluster.ts";
+import type { HealthCounts } from "../registry/health-tally.ts";
+import type { Decide, Updated } from "../registry/registry.ts";
+import { isOutage } from "../registry/store.ts";
+import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
@@ -19,60 +19,32 @@ import {
   isExpired,
   type Moment,
   markResponseLost,
+  type Outcome,
   type RegistrationPlan,
-  type Rules,
   refuseGone,
   registerMember,
   stateAt,
   type TokenState,
   tombstoneOf,
 } from "../rules/cluster-rules.ts";
-import { dnsLabelOf } from "../rules/dns-label.ts";
-import { isHashedLabel, tokenOfPlainLabel } from "../rules/domain-name.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
+import { repeatedCluster } from "../rules/idempotency.ts";
 import { TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
 import { removeMember } from "../rules/remove-member.ts";
-import type {
-  Caller,
-  CreateRequest,
-  Ownership,
-  RegisterRequest,
-  SignedRequest,
-  TokenQuery,
-} from "../rules/requests.ts";
-import {
-  acceptMessage,
-  isReportDue,
-  isSignedCluster,
-  registerRequestOf,
-} from "../rules/signed/accept-message.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
+import { acceptMessage, isReportDue, registerRequestOf } from "../rules/signed/accept-message.ts";
 import { placesOf } from "../rules/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
-import { createOnce } from "./create-once.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
-import type {
-  Accepted,
-  Discovery,
-  Registration,
-  TokenLookup,
-  WaitOutcome,
-  WaitRequest,
-} from "./discovery-port.ts";
-import { EventLog, progressOf, REFUSAL_EVENTS, withoutTokens } from "./event-log.ts";
+import { EventLog, REFUSAL_EVENTS, type TokenChange } from "./event-log.ts";
 import { ExpiryCollector } from "./expiry.ts";
-import { listTokens } from "./list-tokens.ts";
-import { LongPolls } from "./long-polls.ts";
+import { LiveTokens } from "./live-tokens.ts";
+import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import {
-  type Bill,
-  CREATION_WRITES,
-  payRegistration,
-  StorageLimit,
-  type StorageState,
-} from "./storage-limit.ts";
+import { CREATION_WRITES, payRegistration, StorageLimit, type StorageState } from "./storage-limit.ts";
 import { tokenClock } from "./token-clock.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
@@ -80,100 +52,79 @@ const WEEK_MS = 7 * 24 * 3_600_000;
 const SAVE_TIME_INTERVAL_MS = 30_000;
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
-/** @throws EnvironmentError when the store cannot be read. */
-export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
-  const service = new DiscoveryService(options, await options.registry.savedTime());
-  await service.saveTime();
-  return service;
+export interface Registration extends RegistrationPlan {
+  /** The token's index once the registration is durable. */
+  readonly index: number;
+  readonly warnings: readonly string[];
 }
 
-class DiscoveryService implements Discovery {
+/** @throws EnvironmentError if the registry cannot be read, after closing it. */
+export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
+  const savedTime = await options.registry.savedTime().catch(async (error: unknown) => {
+    await options.registry.close();
+    throw error;
+  });
+  const discovery = new Discovery(options, savedTime);
+  await discovery.saveTime();
+  return discovery;
+}
+
+/** The operations that HTTP, gRPC and DNS use. A call without a `Caller` is trusted. */
+export class Discovery extends LiveTokens {
   readonly activity: ActivityRecorder;
-  readonly #registry: Registry;
-  readonly #rules: Rules;
-  readonly #clock: ExpiryClock;
   readonly #systemNow: () => number;
   readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
-  readonly #polls: LongPolls;
+  readonly #polls = new LongPolls(this);
   readonly #storage: StorageLimit;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
-  readonly #closing = new AbortController();
 
   constructor(options: DiscoveryOptions, savedTime: number | undefined) {
     const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
-    this.#registry = registry;
-    this.#rules = {
-      maxSize: options.maxSize ?? 100,
-      tokenTtlMs: options.tokenTtlMs ?? WEEK_MS,
-      reportTtlMs: options.reportTtlMs,
-      allowedDomains: options.allowedDomains ?? [],
-    };
+    const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [] } = options;
+    const [systemNow, ownLogger] = [options.now ?? Date.now, logger.named("discovery/service")];
+    const clock = tokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
+    super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
-    this.#logger = logger.named("discovery/service");
+    this.#logger = ownLogger;
+    this.#systemNow = systemNow;
     this.#events = new EventLog(logger);
     this.#storage = new StorageLimit(registry.usage, options);
     this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
-    this.#systemNow = options.now ?? Date.now;
-    this.activity = new ActivityRecorder(registry, () => this.storage, this.#systemNow, this.#logger);
+    this.activity = new ActivityRecorder(registry, () => this.storage, systemNow, ownLogger);
     this.activity.include(() => this.#events.counts);
-    this.#clock = tokenClock({ systemNow: this.#systemNow, monotonicNow, savedTime }, this.#logger);
     const save = (): void => void this.saveTime().then(() => this.activity.save());
     this.#saveTimer = setInterval(save, SAVE_TIME_INTERVAL_MS).unref();
-    this.#polls = new LongPolls({
-      registry,
-      rules: this.#rules,
-      find: (token, freshness) => this.#find(token, freshness),
-      now: () => this.#now(),
-      maxWaits: options.maxWaits,
-    });
     this.#collector = new ExpiryCollector({
       registry,
-      now: () => this.#now(),
+      now: () => this.now(),
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
       logger,
       retire: (cluster) => this.#retireExpired(cluster),
     });
   }
 
-  get index(): number {
-    return this.#registry.index;
-  }
-
-  get baseIndex(): number {
-    return this.#registry.baseIndex;
-  }
-
   get storage(): StorageState {
     return this.#storage.state;
   }
 
-  get health(): Discovery["health"] {
-    return this.#registry.usage.health.at(this.#systemNow());
+  /** Includes expired tokens until they are swept. */
+  get health(): HealthCounts {
+    return this.registry.usage.health.at(this.#systemNow());
   }
 
+  /** The number of open long polls. */
   get waiting(): number {
     return this.#polls.size;
   }
 
-  // ---- time
-
-  /** Returns the time by which expiry is judged. */
-  #now(): number {
-    return this.#clock.read().earliest;
-  }
-
-  /** Returns the time and index of the next event. */
-  #moment(nextIndex: number): Moment {
-    return { now: this.#clock.read().latest, nextIndex };
-  }
-
+  /** Stores the trusted time, and records an outage if the previous time is long past. Never rejects. */
   async saveTime(): Promise<void> {
     try {
-      await this.activity.alive(await this.#registry.saveTime(this.#clock.read().trusted, this.#systemNow()));
+      await this.activity.alive(await this.registry.saveTime(this.clock.read().trusted, this.#systemNow()));
     } catch (error) {
       if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
     }
@@ -181,12 +132,13 @@ class DiscoveryService implements Discovery {
 
   // ---- creating
 
+  /** Mints a token. @throws RefusedError like `createCluster` and `Bill.pay`, or domain_taken. */
   async create(request: CreateRequest): Promise<Cluster> {
     const bill = this.#storage.billFor(request.caller?.from);
     try {
-      const cluster = await this.#registry.insert((nextIndex) => {
-        this.#refuseWhenClosing();
-        const built = createCluster(this.#rules, this.#mintToken(), request, this.#moment(nextIndex));
+      const cluster = await this.registry.insert((nextIndex) => {
+        this.refuseWhenClosing();
+        const built = createCluster(this.rules, this.#mintToken(), request, this.#moment(nextIndex));
         bill.pay(undefined, built, { writes: CREATION_WRITES });
         return built;
       });
@@ -201,85 +153,83 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  createOnce(request: CreateRequest): ReturnType<Discovery["createOnce"]> {
-    return createOnce(this, this.#registry, request).catch((error: unknown) =>
-      this.#events.rethrow("token refused", undefined, request.caller, error),
-    );
+  /**
+   * Creates at most one token for the request's `idempotencyHash`, even if several front ends get the request at once.
+   * @throws RefusedError like `create` and `repeatedCluster`.
+   */
+  async createOnce(request: CreateRequest): Promise<{ cluster: Cluster; created: boolean }> {
+    const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
+    try {
+      let token = await this.registry.tokenOfIdempotencyHash(hash);
+      try {
+        if (token === undefined) return { cluster: await this.create(request), created: true };
+      } catch (error) {
+        // A concurrent request with this key may have taken the key, the domain or the last free space.
+        if (error instanceof RefusedError) token = await this.registry.tokenOfIdempotencyHash(hash);
+        if (token === undefined) throw error;
+      }
+      const found = await this.find(token);
+      const state = found.type === "live" ? found.cluster : found.tombstone;
+      return { cluster: repeatedCluster(state, request), created: false };
+    } catch (error) {
+      return this.#events.rethrow("token refused", undefined, request.caller, error);
+    }
   }
 
+  /** Repeating the call succeeds only with the same size. @throws RefusedError like `createCustomCluster`. */
   async createCustom(
     token: Token,
     size: number,
     ownership?: Ownership,
-  ): ReturnType<Discovery["createCustom"]> {
-    const { result, index } = await this.#updateFor(
-      ownership?.caller?.from,
-      token,
-      (stored, moment, bill) => {
-        const now = this.#now();
-        const state = stateAt(this.#rules, stored, now);
-        const existing = isCluster(state) ? state : undefined;
-        const expired = existing === undefined && isCluster(stored) ? stored : undefined;
-        const cluster = createCustomCluster(this.#rules, token, size, existing, moment, ownership);
-        const outcome = { cluster, created: cluster !== existing, expired };
-        if (!outcome.created) return { result: outcome };
-        bill.pay(undefined, cluster, { writes: CREATION_WRITES });
-        const ended = expired === undefined ? [] : [tombstoneOf(this.#rules, expired, now)];
-        return { result: outcome, states: [...ended, cluster], events: 1 };
-      },
-    ).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
-    const { cluster, created, expired } = result;
-    if (expired !== undefined) this.#events.write("token expired", expired, undefined, progressOf(expired));
-    if (created) this.#events.created(cluster, ownership?.caller);
-    return { cluster, created, index };
+  ): Promise<{ cluster: Cluster; created: boolean; index: number }> {
+    const { result, index } = await this.#change(token, ownership?.caller, (state, moment) => {
+      const existing = isCluster(state) ? state : undefined;
+      return { state: createCustomCluster(this.rules, token, size, existing, moment, ownership), events: 1 };
+    }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    return { cluster: result.state, created: result.before === undefined, index };
   }
 
   // ---- members
 
+  /** @throws RefusedError like `registerMember`, `refuseGone` and `Bill.pay`. */
   async register(received: RegisterRequest): Promise<Registration> {
-    this.#refuseWhenClosing();
+    this.refuseWhenClosing();
     // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
-    const { id, value, from, connection } = received;
+    const { token, id, value, from, connection } = received;
     const request = { ...received, ...structuredClone({ id, value, from, connection }) };
     const bill = this.#storage.billFor(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
-      const cluster = this.#mustBeLive(stored);
+      const cluster = mustBeLive(stateAt(this.rules, stored, this.now()));
       const plan = registerMember(cluster, request, this.#moment(nextIndex));
       if (plan.cluster === cluster || !payRegistration(bill, cluster, plan)) return { result: plan };
       return { result: plan, states: [plan.cluster], events: plan.created ? 1 : 0 };
     };
     try {
-      const { result: plan, index } = await this.#registry.register(
-        request.token,
-        decide,
-        this.#closing.signal,
-      );
+      const { result: plan, index } = await this.registry.register(token, decide, this.closing.signal);
       this.#events.registered(plan);
       return { ...plan, index, warnings: warningsOf(plan.cluster) };
     } catch (error) {
-      if (error instanceof RefusedError) await this.#recordRefusal(request, error);
-      throw error;
+      return await this.#rethrowRegistration(request, error);
     } finally {
       bill.close();
     }
   }
 
-  /** Logs a refused registration, and stores it in the token for its status page. Never rejects. */
-  async #recordRefusal(request: RegisterRequest, error: RefusedError): Promise<void> {
+  /** Logs a refusal, stores it in the token for its status page, and throws the error. */
+  async #rethrowRegistration(request: RegisterRequest, error: unknown): Promise<never> {
+    if (!(error instanceof RefusedError)) throw error;
     const isGone = error instanceof TokenGoneError;
-    const cluster = isGone ? undefined : await this.#findLive(request.token).catch(() => undefined);
-    const refusal = refusedRegistration(request, error.message, this.#clock.read().latest);
-    const { name, reason } = refusal;
-    this.#events.refused("registration refused", cluster ?? request, request, {
-      name,
-      code: error.code,
-      reason,
-    });
-    if (cluster !== undefined && !this.#closing.signal.aborted) await this.#refusals.add(cluster, refusal);
+    const cluster = isGone ? undefined : await this.findLive(request.token).catch(() => undefined);
+    const refusal = refusedRegistration(request, error.message, this.clock.read().latest);
+    const fields = { name: refusal.name, code: error.code, reason: refusal.reason };
+    this.#events.refused("registration refused", cluster ?? request, request, fields);
+    if (cluster !== undefined && !this.closing.signal.aborted) await this.#refusals.add(cluster, refusal);
+    throw error;
   }
 
+  /** Records that the connection broke before the response to a registration was delivered. */
   responseLost(token: Token, id: MemberId, createdIndex: number): void {
-    if (this.#closing.signal.aborted) return;
+    if (this.closing.signal.aborted) return;
     this.#update(token, (stored) => {
       const after = isCluster(stored) ? markResponseLost(stored, id, createdIndex) : undefined;
       return { result: undefined, states: after === undefined ? [] : [after] };
@@ -290,206 +240,138 @@ class DiscoveryService implements Discovery {
     });
   }
 
-  async remove(token: Token, id: MemberId, caller?: Caller): ReturnType<Discovery["remove"]> {
-    const { result } = await this.#updateFor(caller?.from, token, (stored, moment, bill) => {
-      const before = this.#mustBeLive(stored, caller);
-      const removal = removeMember(before, id, moment, caller?.from);
-      bill.pay(before, removal.cluster, { isPrepaid: before.removed.length < placesOf(before) });
-      return { result: { ...removal, index: moment.nextIndex }, states: [removal.cluster], events: 1 };
+  /** Deletes a member. `index` is that of the deletion. @throws RefusedError like `removeMember` and `refuseGone`. */
+  async remove(token: Token, id: MemberId, caller?: Caller): Promise<{ member: Member; index: number }> {
+    const { result } = await this.#change(token, caller, (state, moment) => {
+      const before = mustBeLive(state, caller);
+      const { cluster, member } = removeMember(before, id, moment, caller?.from);
+      const isPrepaid = before.removed.length < placesOf(before);
+      return { state: cluster, events: 1, isPrepaid, member, index: moment.nextIndex };
     }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
-    const { cluster, member, index } = result;
-    this.#events.write("member deleted", cluster, caller, {
-      name: withoutTokens(member.name, cluster),
-      id,
-      ...progressOf(cluster),
-    });
-    return { member, index };
-  }
-
-  // ---- signed tokens
-
-  async accept(request: SignedRequest): Promise<Accepted> {
-    const { message, from } = request;
-    const token = message.token as Token;
-    const { result, index } = await this.#updateFor(from, token, (stored, moment, bill) => {
-      const now = this.#now();
-      const old = stateAt(this.#rules, stored, now);
-      const outcome = acceptMessage(this.#rules, old, request, { ...moment, systemNow: this.#systemNow() });
-      const { state, events = 0, isPrepaid = false, plan } = outcome;
-      const before = isSignedCluster(old) ? old : undefined;
-      const ended = before === undefined && isCluster(stored) ? stored : undefined;
-      const change = { before, after: isCluster(state) ? state : undefined, ended, plan };
-      if (state === old) return { result: change };
-      if (isCluster(state)) bill.pay(before, state, { isPrepaid, writes: before ? 1 : CREATION_WRITES });
-      return {
-        result: change,
-        states: ended ? [tombstoneOf(this.#rules, ended, now), state] : [state],
-        events,
-      };
-    }).catch(async (error: unknown) => {
-      if (message.purpose !== "registration" || !(error instanceof RefusedError))
-        return this.#events.rethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error);
-      await this.#recordRefusal(registerRequestOf(message, from), error);
-      throw error;
-    });
-    this.#events.accepted(result, from);
-    return { cluster: result.after, plan: result.plan, index };
-  }
-
-  isReportDue(cluster: Cluster): boolean {
-    return isReportDue(cluster, this.#clock.read().latest);
-  }
-
-  // ---- lifetime
-
-  async extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster> {
-    const { result } = await this.#update(token, (stored, { now }) => {
-      const cluster = extendCluster(this.#mustBeLive(stored, caller), byMs, now);
-      return { result: cluster, states: [cluster] };
-    });
-    this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
+    this.#events.removed(result.state, result.member, caller);
     return result;
-  }
-
-  async retire(token: Token, caller?: Caller): ReturnType<Discovery["retire"]> {
-    const { result } = await this.#update(token, (stored, { now, nextIndex }) => {
-      const cluster = this.#mustBeLive(stored, caller);
-      return {
-        result: { cluster, index: nextIndex },
-        states: [deletionOf(this.#rules, cluster, now)],
-        events: 1,
-      };
-    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
-    this.#events.write("token deleted", result.cluster, caller, progressOf(result.cluster));
-    return result;
-  }
-
-  async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {
-    const { result } = await this.#update<Cluster | undefined>(token, (stored) => {
-      const now = this.#now();
-      // Since the store was read, the token may have been extended, deleted or even created again.
-      if (!isCluster(stored) || stored.createdIndex !== createdIndex || !isExpired(stored, now))
-        return { result: undefined };
-      return { result: stored, states: [tombstoneOf(this.#rules, stored, now)], events: 1 };
-    });
-    if (result !== undefined) this.#events.write("token expired", result, undefined, progressOf(result));
-  }
-
-  // ---- reading
-
-  find(token: Token): Promise<TokenLookup> {
-    return this.#find(token, "current");
-  }
-
-  async #find(token: Token, freshness: Freshness): Promise<TokenLookup> {
-    const { state: stored, index } = await this.#registry.read(token, freshness);
-    const state = stateAt(this.#rules, stored, this.#now());
-    if (state === undefined) return { type: "unknown", index };
-    return isCluster(state)
-      ? { type: "live", cluster: state, index }
-      : { type: "gone", tombstone: state, index };
-  }
-
-  /** The result may lack the latest changes of other front ends. */
-  async #findLive(token: Token): Promise<Cluster | undefined> {
-    const found = await this.#find(token, "watched");
-    return found.type === "live" ? found.cluster : undefined;
-  }
-
-  async findByLabel(label: string): Promise<Cluster | undefined> {
-    const lower = label.toLowerCase();
-    const token = isHashedLabel(lower) ? await this.#registry.tokenOfLabel(lower) : tokenOfPlainLabel(lower);
-    const cluster = token === undefined ? undefined : await this.#findLive(token);
-    return cluster !== undefined && dnsLabelOf(cluster) === lower ? cluster : undefined;
-  }
-
-  async findByDomain(domain: string): Promise<Cluster | undefined> {
-    const owner = await this.#registry.ownerOf(domain);
-    return owner === undefined ? undefined : this.#findLive(owner);
-  }
-
-  domainBelow(domain: string): Promise<boolean> {
-    // A cluster with a domain never expires, so no expiry check is needed.
-    return this.#registry.domainBelow(domain);
-  }
-
-  async *all(): AsyncIterable<Cluster> {
-    const now = this.#now();
-    try {
-      for await (const cluster of this.#registry.all()) if (!isExpired(cluster, now)) yield cluster;
-    } catch (error) {
-      // A long reading may outlast the registry.
-      this.#refuseWhenClosing();
-      throw error;
-    }
-  }
-
-  list(query: TokenQuery): Promise<ClusterPage> {
-    return listTokens(this.#registry, query, this.#clock.read());
   }
 
   wait(request: WaitRequest): Promise<WaitOutcome> {
     return this.#polls.wait(request);
   }
 
-  onChange(listener: ChangeListener, sync?: SyncListeners): () => void {
-    return this.#registry.listeners.add(listener, sync);
+  // ---- signed tokens
+
+  /** Applies a message to its token. @throws RefusedError, see "Signed tokens" in docs/reference/protocol.md. */
+  accept(request: SignedRequest): Promise<Updated<TokenChange>> {
+    const { message, from } = request;
+    const token = message.token as Token;
+    return this.#change(token, { from }, (state, moment) =>
+      acceptMessage(this.rules, state, request, { ...moment, systemNow: this.#systemNow() }),
+    ).catch((error: unknown) =>
+      message.purpose === "registration"
+        ? this.#rethrowRegistration(registerRequestOf(message, from), error)
+        : this.#events.rethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error),
+    );
   }
 
-  checkReady(): void {
-    this.#refuseWhenClosing();
-    this.#registry.checkReady();
+  /** Whether the cluster should report even if nothing has changed. */
+  isReportDue(cluster: Cluster): boolean {
+    return isReportDue(cluster, this.clock.read().latest);
   }
 
+  // ---- lifetime
+
+  /** Postpones a token's expiry. @throws RefusedError like `extendCluster` and `refuseGone`. */
+  async extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster> {
+    const { result } = await this.#update(token, (stored) => {
+      const { earliest, latest } = this.clock.read();
+      const cluster = extendCluster(mustBeLive(stateAt(this.rules, stored, earliest), caller), byMs, latest);
+      return { result: cluster, states: [cluster] };
+    });
+    this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
+    return result;
+  }
+
+  /** Deletes a token before it expires. `index` is that of the deletion. @throws RefusedError like `refuseGone`. */
+  async retire(token: Token, caller?: Caller): Promise<{ cluster: Cluster; index: number }> {
+    const { result } = await this.#change(token, caller, (state, { now, nextIndex }) => {
+      const cluster = mustBeLive(state, caller);
+      return { state: deletionOf(this.rules, cluster, now), events: 1, cluster, index: nextIndex };
+    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+    return result;
+  }
+
+  async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {
+    const { result } = await this.#update<Cluster | undefined>(token, (stored) => {
+      const now = this.now();
+      // Since the store was read, the token may have been extended, deleted or even created again.
+      if (!isCluster(stored) || stored.createdIndex !== createdIndex || !isExpired(stored, now))
+        return { result: undefined };
+      return { result: stored, states: [tombstoneOf(this.rules, stored, now)], events: 1 };
+    });
+    if (result !== undefined) this.#events.expired(result);
+  }
+
+  /** @throws EnvironmentError if a registration could not be stored now. */
   async checkWritable(): Promise<void> {
-    await this.#registry.checkWritable();
+    await this.registry.checkWritable();
     this.#storage.checkWritable();
   }
 
-  stats(): Promise<StoreStats> {
-    return this.#registry.stats();
-  }
-
+  /** Finishes pending writes, ends the long polls and closes the registry. */
   async close(): Promise<void> {
-    if (this.#closing.signal.aborted) return;
-    this.#closing.abort();
+    if (this.closing.signal.aborted) return;
+    this.closing.abort();
     clearInterval(this.#saveTimer);
     await this.#collector.stop();
     await this.#refusals.close();
-    await this.#registry.settled();
+    await this.registry.settled();
     this.#polls.close();
     await this.activity.close();
-    await this.#registry.close();
+    await this.registry.close();
   }
 
   // ---- deciding
 
-  /** Changes an existing token. `decide` may run several times (see `Decide`), so it must have no effect but its charge. */
-  #update<T>(token: Token, decide: (stored: TokenState, moment: Moment) => Decision<T>): Promise<Updated<T>> {
-    this.#refuseWhenClosing();
-    return this.#registry.update(token, (stored, nextIndex) => decide(stored, this.#moment(nextIndex)));
+  /** Returns the time and index of the next event. */
+  #moment(nextIndex: number): Moment {
+    return { now: this.clock.read().latest, nextIndex };
   }
 
-  /** Like `#update`, for a change that a client pays for. */
-  #updateFor<T>(
-    from: string | undefined,
+  #update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    this.refuseWhenClosing();
+    return this.registry.update(token, decide);
+  }
+
+  /**
+   * Stores a rule's outcome, charges the caller for it, and logs it.
+   * @param rule Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no effect.
+   */
+  async #change<T extends Outcome>(
     token: Token,
-    decide: (stored: TokenState, moment: Moment, bill: Bill) => Decision<T>,
-  ): Promise<Updated<T>> {
-    const bill = this.#storage.billFor(from);
-    return this.#update(token, (stored, moment) => decide(stored, moment, bill)).finally(bill.close);
+    caller: Caller | undefined,
+    rule: (state: TokenState, moment: Moment) => T,
+  ): Promise<Updated<T & TokenChange>> {
+    const bill = this.#storage.billFor(caller?.from);
+    const updated = await this.#update(token, (stored, nextIndex) => {
+      const now = this.now();
+      const old = stateAt(this.rules, stored, now);
+      const outcome = rule(old, this.#moment(nextIndex));
+      const { state, events = 0, isPrepaid = false } = outcome;
+      const after = isCluster(state) ? state : undefined;
+      const isNew = after !== undefined && !(isCluster(old) && old.createdIndex === after.createdIndex);
+      const before = !isNew && isCluster(old) ? old : undefined;
+      const ended = isNew && isCluster(stored) ? stored : undefined;
+      const result = { ...outcome, before, after, ended };
+      if (state === old) return { result };
+      if (after !== undefined) bill.pay(before, after, { isPrepaid, writes: isNew ? CREATION_WRITES : 1 });
+      return { result, states: ended ? [tombstoneOf(this.rules, ended, now), state] : [state], events };
+    }).finally(bill.close);
+    this.#events.changed(updated.result, caller);
+    return updated;
   }
+}
 
-  /** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */
-  #mustBeLive(stored: TokenState, caller?: Caller): Cluster {
-    const state = stateAt(this.#rules, stored, this.#now());
-    if (!isCluster(state)) return refuseGone(state);
-    caller?.authorize?.(state);
-    return state;
-  }
-
-  #refuseWhenClosing(): void {
-    if (this.#closing.signal.aborted)
-      throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
-  }
+/** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */
+function mustBeLive(state: TokenState, caller?: Caller): Cluster {
+  if (!isCluster(state)) return refuseGone(state);
+  caller?.authorize?.(state);
+  return state;
 }

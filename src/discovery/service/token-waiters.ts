@@ -11,12 +11,10 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   readonly #all = new Set<Waiter>();
   readonly #byToken = new Map<Token, Set<Waiter>>();
   readonly #evict: (waiter: Waiter) => void;
-  readonly #totalMax: number;
 
   /** @param evict Gets the oldest waiter when a limit is exceeded. It must `delete` it and make its client retry. */
-  constructor(evict: (waiter: Waiter) => void, totalMax = TOTAL_MAX) {
+  constructor(evict: (waiter: Waiter) => void) {
     this.#evict = evict;
-    this.#totalMax = totalMax;
   }
 
   get size(): number {
@@ -28,7 +26,7 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     this.#byToken.set(waiter.token, onToken.add(waiter));
     this.#all.add(waiter);
     if (onToken.size > PER_TOKEN_MAX) this.#evictOldest(onToken);
-    if (this.#all.size > this.#totalMax) this.#evictOldest(this.#all);
+    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all);
   }
 
   delete(waiter: Waiter): void {
@@ -45,10 +43,6 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
 
   all(): Iterable<Waiter> {
     return this.#all;
-  }
-
-  evictAll(): void {
-    for (const waiter of this.#all) this.#evict(waiter);
   }
 
   #evictOldest([oldest]: ReadonlySet<Waiter>): void {

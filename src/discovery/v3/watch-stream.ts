@@ -18,7 +18,8 @@ import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
-import type { Discovery, TokenLookup } from "../service/discovery-port.ts";
+import type { TokenLookup } from "../service/live-tokens.ts";
+import type { Discovery } from "../service/service.ts";
 import { TokenWaiters } from "../service/token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
@@ -35,9 +36,9 @@ const NO_ID = -1;
 export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
 
 /** Returns the set of watches that all streams share, and subscribes it to the registry's changes. */
-export function trackWatches(discovery: Pick<Discovery, "onChange">, max?: number): Watches {
+export function trackWatches(discovery: Pick<Discovery, "onChange">): Watches {
   // After this error, an evicted client reconnects and resumes from its last event.
-  const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped), max);
+  const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped));
   discovery.onChange(
     (change, index) => {
       for (const watch of watches.of(change.token)) watch.notify(change, index);

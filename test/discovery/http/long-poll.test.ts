@@ -1,7 +1,8 @@
 /** `?wait=true`: history first, then early headers and one event; never a 5xx, never a broken promise. */
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import type { Discovery, WaitRequest } from "#discovery/service/discovery-port.ts";
+import type { WaitRequest } from "#discovery/service/long-polls.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Harness, json, openHarness, refusal, type V2Answer } from "./harness.ts";
 
@@ -178,7 +179,7 @@ test("an ended poll leaves no listener behind", async () => {
     wrap: waiting((request) => {
       ({ signal } = request);
       return new Promise((resolve) => {
-        setTimeout(() => resolve({ type: "quiet", index: 2 }), 5);
+        setTimeout(() => resolve({ type: "quiet" }), 5);
       });
     }),
   });

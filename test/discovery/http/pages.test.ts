@@ -4,7 +4,7 @@ import { createHealthCheck } from "#discovery/http/health.ts";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { byStore } from "#test/support/test-store.ts";
 import { json, openHarness, refusal } from "./harness.ts";

@@ -1,5 +1,5 @@
 /** A service whose registrations are answered when the test says so. */
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 
 /** Holds registrations back until `release`, and notes which answers were lost. */
 export function slowRegistrations(): {

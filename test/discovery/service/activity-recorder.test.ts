@@ -15,7 +15,7 @@ import {
   parseHour,
   parseUptime,
 } from "#discovery/rules/activity.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";

@@ -8,7 +8,8 @@ import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import { keyOfToken } from "#discovery/registry/token-key.ts";
 import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
-import type { Discovery, WaitOutcome, WaitRequest } from "#discovery/service/discovery-port.ts";
+import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -448,7 +449,7 @@ describe("a long poll", () => {
   test("that times out ends as quiet, and is released", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
-    expect(await wait(discovery, token, { timeoutMs: 5 })).toEqual({ type: "quiet", index: 2 });
+    expect(await wait(discovery, token, { timeoutMs: 5 })).toEqual({ type: "quiet" });
     expect(discovery.waiting).toBe(0);
   });
 
@@ -456,23 +457,20 @@ describe("a long poll", () => {
     const { discovery } = await setUp();
     expect(await wait(discovery, "f".repeat(32) as Token)).toEqual({
       type: "gone",
-      tombstone: undefined,
-      index: 1,
     });
   });
 
-  test("ends with the tombstone when its token is deleted", async () => {
+  test("ends as gone when its token is deleted", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token);
     await pollsOpened(discovery);
     expect(await discovery.retire(token)).toMatchObject({ index: 3, cluster: { token } });
-    expect(await waiting).toMatchObject({
-      type: "gone",
+    expect(await waiting).toEqual({ type: "gone" });
+    expect(await discovery.find(token)).toMatchObject({
       tombstone: { reason: "deleted", at: NOW },
       index: 3,
     });
-    expect(await discovery.find(token)).toMatchObject({ type: "gone", tombstone: { reason: "deleted" } });
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("token_retired");
   });
 
@@ -485,10 +483,7 @@ describe("a long poll", () => {
     while (discovery.waiting === 0) await nextTurn();
     clock.now = NOW + HOUR_MS;
     vi.advanceTimersByTime(3);
-    expect(await waiting).toMatchObject({
-      type: "gone",
-      tombstone: { reason: "expired", at: NOW + HOUR_MS },
-    });
+    expect(await waiting).toEqual({ type: "gone" });
   });
 
   test("is released at once when its client aborts", async () => {
@@ -502,17 +497,6 @@ describe("a long poll", () => {
     expect(discovery.waiting).toBe(0);
     expect(await waiting).toMatchObject({ type: "quiet" });
     expect(await wait(discovery, token, { signal: client.signal })).toMatchObject({ type: "quiet" });
-  });
-
-  test("ends as quiet if it is the oldest when the limit on polls is exceeded", async () => {
-    const { discovery } = await setUp({ maxWaits: 2 });
-    const { token } = await create(discovery);
-    const polls = [wait(discovery, token), wait(discovery, token), wait(discovery, token)];
-    expect(await polls[0]).toMatchObject({ type: "quiet" });
-    expect(discovery.waiting).toBe(2);
-    await joinAs(discovery, token, 1);
-    expect(await polls[1]).toMatchObject({ type: "event" });
-    expect(await polls[2]).toMatchObject({ type: "event" });
   });
 
   test("ends as quiet if it is the oldest of over 2000 on its token, and other tokens are unaffected", async () => {
@@ -530,6 +514,14 @@ describe("a long poll", () => {
     await joinAs(discovery, other.token, 1);
     expect(await elsewhere).toMatchObject({ type: "event" });
   });
+});
+
+test("a service that cannot read its registry at the start closes it", async () => {
+  const registry = await new HeldStore().openIn(temporaryFolder());
+  const close = vi.spyOn(registry, "close");
+  vi.spyOn(registry, "savedTime").mockRejectedValue(new Error("unreadable"));
+  await expect(createDiscovery({ registry })).rejects.toThrow("unreadable");
+  expect(close).toHaveBeenCalledOnce();
 });
 
 describe("token expiry", () => {

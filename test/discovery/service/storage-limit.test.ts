@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { accountOf } from "#discovery/registry/usage.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { codeOf } from "#lib/errors.ts";
 import { Deployment } from "#test/sim/registry/deployment.ts";

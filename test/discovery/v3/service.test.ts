@@ -412,7 +412,7 @@ describe("a v3 watch", () => {
   });
 
   test('ends with "server stopped" if it is the oldest when the limit is exceeded', () => {
-    const watches = trackWatches({ onChange: () => () => {} }, 2);
+    const watches = trackWatches({ onChange: () => () => {} });
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {
@@ -426,9 +426,9 @@ describe("a v3 watch", () => {
       };
       return self;
     };
-    for (const name of ["a", "b", "c"]) watches.add(watch(name));
-    expect(ended).toEqual(["a etcdserver: server stopped"]);
-    expect(watches.size).toBe(2);
+    for (let n = 0; n <= 100_000; n++) watches.add(watch(`t${n}`));
+    expect(ended).toEqual(["t0 etcdserver: server stopped"]);
+    expect(watches.size).toBe(100_000);
   });
 });
 

@@ -1,6 +1,7 @@
 /** Members that behave like etcd's discovery client, and operators. Every request goes to any front end. */
 import { type Member, type MemberId, type Token, votersOf } from "#discovery/rules/cluster.ts";
-import type { Registration, TokenLookup } from "#discovery/service/discovery-port.ts";
+import type { TokenLookup } from "#discovery/service/live-tokens.ts";
+import type { Registration } from "#discovery/service/service.ts";
 import { check } from "./ledger.ts";
 import type { RegistryWorld } from "./world.ts";
 

@@ -4,7 +4,7 @@ import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { Machine } from "./machine.ts";

@@ -2,7 +2,8 @@
 
 import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import { type Cluster, isSealed, type Token } from "#discovery/rules/cluster.ts";
-import type { Registration, TokenLookup } from "#discovery/service/discovery-port.ts";
+import type { TokenLookup } from "#discovery/service/live-tokens.ts";
+import type { Registration } from "#discovery/service/service.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import { Violation } from "../checkers/checker.ts";
 import { LAYOUT } from "./deployment.ts";

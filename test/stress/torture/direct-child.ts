@@ -2,7 +2,7 @@
 
 import { flushCompileCache } from "node:module";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";

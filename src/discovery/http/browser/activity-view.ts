@@ -10,7 +10,7 @@ import {
   PERIODS,
   type Period,
 } from "#discovery/rules/activity.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Bars, type Chart, chart } from "#wire/web/chart.ts";

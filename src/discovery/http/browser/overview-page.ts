@@ -1,7 +1,7 @@
 /** The console's overview: the service's activity in the last day or month. */
 import { html } from "hono/html";
 import type { Period } from "#discovery/rules/activity.ts";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";

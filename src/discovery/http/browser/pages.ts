@@ -2,7 +2,7 @@
 
 import type { Next } from "hono";
 import { html } from "hono/html";
-import type { TokenLookup } from "#discovery/service/discovery-port.ts";
+import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { wantedBy } from "#wire/web/accept.ts";

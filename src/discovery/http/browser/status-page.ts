@@ -1,6 +1,6 @@
 /** The public page `/status`. It shows neither refusals nor storage, which would tell an attacker how far a flood has got. */
 import { html, raw } from "hono/html";
-import type { Discovery } from "#discovery/service/discovery-port.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";

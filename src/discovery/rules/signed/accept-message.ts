@@ -21,7 +21,7 @@ import {
   deletionOf,
   isCluster,
   type Moment,
-  type RegistrationPlan,
+  type Outcome,
   type Rules,
   refuseGone,
   registerMember,
@@ -44,17 +44,6 @@ const SPARE_MEMBERS = 2;
 export interface SignedMoment extends Moment {
   /** The system's clock, which clients see in the Date header. `now` ignores a correction for an hour. */
   readonly systemNow: number;
-}
-
-export interface Outcome {
-  /** The token afterwards. It is the input object itself if nothing needs to be stored. */
-  readonly state: Cluster | Tombstone;
-  /** The number of indexes used. Default: 0. */
-  readonly events?: number;
-  /** Whether the token has paid for this change in advance. */
-  readonly isPrepaid?: boolean;
-  /** Set if the message added a founder. */
-  readonly plan?: RegistrationPlan;
 }
 
 type Live = Cluster & { readonly signed: SignedMessages };

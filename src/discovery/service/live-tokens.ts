@@ -1,0 +1,158 @@
+/** Reads the registry with expiry applied. Every result is durable, and every read can throw an EnvironmentError. */
+
+import { EnvironmentError } from "#lib/errors.ts";
+import type { ExpiryClock } from "#lib/expiry-clock.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
+import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
+import type { StoreStats } from "../registry/store.ts";
+import { estimateBytes } from "../registry/token-cache.ts";
+import { type Cluster, stateOf, type Token, type Tombstone } from "../rules/cluster.ts";
+import { isCluster, isExpired, type Rules, stateAt } from "../rules/cluster-rules.ts";
+import { dnsLabelOf } from "../rules/dns-label.ts";
+import { isHashedLabel, normalDomain, tokenOfPlainLabel } from "../rules/domain-name.ts";
+import { openRefusals } from "../rules/refused-registrations.ts";
+import type { TokenQuery } from "../rules/requests.ts";
+import { tokenHash } from "../rules/token-hash.ts";
+
+/** `index` belongs to this token. Indexes of different tokens cannot be compared. */
+export type TokenLookup =
+  | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
+  | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
+  | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
+
+/** One step of a search ends after this many reads or bytes, even without a match. */
+const READS_MAX = 50;
+const READ_BYTES_MAX = 16 * 1024 * 1024;
+
+export class LiveTokens {
+  protected readonly registry: Registry;
+  protected readonly rules: Rules;
+  protected readonly clock: ExpiryClock;
+  protected readonly closing = new AbortController();
+
+  constructor(registry: Registry, rules: Rules, clock: ExpiryClock) {
+    this.registry = registry;
+    this.rules = rules;
+    this.clock = clock;
+  }
+
+  /** The position of the whole registry, and its SOA serial. It grows with every change. Clients must not wait from it. */
+  get index(): number {
+    return this.registry.index;
+  }
+
+  /** The index for responses that have read no token. Every future event of every token has a higher one. */
+  get baseIndex(): number {
+    return this.registry.baseIndex;
+  }
+
+  /** Returns the time by which expiry is judged, in milliseconds since 1970. */
+  now(): number {
+    return this.clock.read().earliest;
+  }
+
+  async find(token: Token, freshness: Freshness = "current"): Promise<TokenLookup> {
+    const { state: stored, index } = await this.registry.read(token, freshness);
+    const state = stateAt(this.rules, stored, this.now());
+    if (state === undefined) return { type: "unknown", index };
+    return isCluster(state)
+      ? { type: "live", cluster: state, index }
+      : { type: "gone", tombstone: state, index };
+  }
+
+  /** Finds the cluster for a DNS label (see `dnsLabelOf`). */
+  async findByLabel(label: string): Promise<Cluster | undefined> {
+    const lower = label.toLowerCase();
+    const token = isHashedLabel(lower) ? await this.registry.tokenOfLabel(lower) : tokenOfPlainLabel(lower);
+    const cluster = await this.findLive(token);
+    return cluster !== undefined && dnsLabelOf(cluster) === lower ? cluster : undefined;
+  }
+
+  /** @param domain Lower case, without a trailing dot. */
+  async findByDomain(domain: string): Promise<Cluster | undefined> {
+    return this.findLive(await this.registry.ownerOf(domain));
+  }
+
+  /** Returns whether a cluster owns a subdomain of `domain`. Such a cluster never expires. */
+  domainBelow(domain: string): Promise<boolean> {
+    return this.registry.domainBelow(domain);
+  }
+
+  /** Iterates over the clusters as they were at one moment. */
+  async *all(): AsyncIterable<Cluster> {
+    const now = this.now();
+    try {
+      for await (const cluster of this.registry.all()) if (!isExpired(cluster, now)) yield cluster;
+    } catch (error) {
+      // A long reading may outlast the registry.
+      this.refuseWhenClosing();
+      throw error;
+    }
+  }
+
+  /** Searches a bounded part of the registry. No filter has an index, because every index would slow down `/new`. */
+  async list(query: TokenQuery): Promise<ClusterPage> {
+    const { earliest, latest } = this.clock.read();
+    const clusters: Cluster[] = [];
+    let [next, bytes] = [query.cursor, 0];
+    for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
+      const page = await this.registry.page({ ...query, cursor: next });
+      for (const cluster of page.clusters) {
+        bytes += estimateBytes(cluster);
+        if (!isExpired(cluster, earliest) && matches(cluster, query, latest)) clusters.push(cluster);
+        if (clusters.length === query.limit) return { clusters, next: this.registry.cursorAfter(cluster) };
+      }
+      next = page.next;
+      if (next === undefined) break;
+      // The store may be synchronous, and registrations must not wait for a search.
+      await ownLane.nextTurn();
+    }
+    return { clusters, next };
+  }
+
+  /**
+   * Calls the listener after a change has become visible to reads and before this front end acknowledges it.
+   * @returns a function that unsubscribes.
+   */
+  onChange(listener: ChangeListener, sync?: SyncListeners): () => void {
+    return this.registry.listeners.add(listener, sync);
+  }
+
+  /** @throws EnvironmentError if this front end cannot give current answers, so that traffic should go to another. */
+  checkReady(): void {
+    this.refuseWhenClosing();
+    this.registry.checkReady();
+  }
+
+  /** Includes expired tokens until they are swept. */
+  stats(): Promise<StoreStats> {
+    return this.registry.stats();
+  }
+
+  /** The result may lack the latest changes of other front ends. */
+  protected async findLive(token: Token | undefined): Promise<Cluster | undefined> {
+    const found = token === undefined ? undefined : await this.find(token, "watched");
+    return found?.type === "live" ? found.cluster : undefined;
+  }
+
+  protected refuseWhenClosing(): void {
+    if (this.closing.signal.aborted)
+      throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
+  }
+}
+
+function matches(cluster: Cluster, query: TokenQuery, now: number): boolean {
+  const { label, createdBy, domain, state, hash, refused, olderThanMs, newerThanMs } = query;
+  const ageMs = now - cluster.createdAt;
+  return (
+    (label === undefined || label === cluster.label) &&
+    (createdBy === undefined || createdBy === cluster.createdBy) &&
+    (domain === undefined || (cluster.domain !== undefined && normalDomain(domain) === cluster.domain)) &&
+    (state === undefined || state === stateOf(cluster)) &&
+    (olderThanMs === undefined || ageMs >= olderThanMs) &&
+    (newerThanMs === undefined || ageMs < newerThanMs) &&
+    (refused !== true || openRefusals(cluster).length > 0) &&
+    (hash === undefined || hash === tokenHash(cluster.token))
+  );
+}
