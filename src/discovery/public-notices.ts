@@ -2,7 +2,7 @@
 import type { Logger } from "#lib/log/logger.ts";
 import { delegationRecords } from "#wire/discovery/about.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { serviceProfile } from "./config/service-profile.ts";
+import { servedZones } from "./config/served-zones.ts";
 import { isWithin } from "./rules/domain-name.ts";
 
 export const DELEGATE = "delegate DNS with these records in the parent zone";
@@ -26,5 +26,5 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
     zone &&
     `If ${domain} has websites, first set --dns-zone to a zone in another domain. ` +
       `Strangers choose where the names in ${zone} point, and could read and set the cookies of ${domain}.`;
-  logger.info(DELEGATE, { records: serviceProfile(options).zones.flatMap(delegationRecords), note });
+  logger.info(DELEGATE, { records: servedZones(options).flatMap(delegationRecords), note });
 }

@@ -14,7 +14,6 @@ import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { serviceProfile } from "./config/service-profile.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
 import { firstCommand } from "./first-command.ts";
@@ -26,9 +25,8 @@ import { openRegistry } from "./registry/open-registry.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";
-import type { Discovery } from "./service/service.ts";
 import { createDiscovery } from "./service/service.ts";
-import { createV3Service } from "./v3/service.ts";
+import { v3Methods } from "./v3/service.ts";
 
 /** The time that requests in flight get to finish at shutdown. */
 export const SHUTDOWN_DEADLINE_MS = 10_000;
@@ -43,14 +41,10 @@ export interface RunningService {
 }
 
 /** The parts that exist before the first port is opened. */
-interface Core {
+interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery" | "metrics" | "logger"> {
   readonly tls: ServerTls | undefined;
   readonly certificate: ManagedCertificate | undefined;
-  readonly access: Access;
-  readonly discovery: Discovery;
-  readonly metrics: ServiceMetrics;
   readonly budget: SlowClientBudget;
-  readonly logger: Logger;
 }
 
 /**
@@ -63,7 +57,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     for (const closer of closers.toReversed()) await closer();
   };
   try {
-    const tls =
+    const fileTls =
       options.tls && (await openServerTls({ ...options.tls, files: options.tls }, logger.named("wire/pki")));
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
@@ -86,11 +80,12 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     const certificate = await openCertificate(options, logger);
     if (certificate !== undefined) metrics.include(certificate.metrics);
     const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
-    const core: Core = { tls: tls ?? certificate, certificate, access, discovery, metrics, budget, logger };
+    const tls = fileTls ?? certificate;
+    const core: Core = { options, tls, certificate, access, discovery, metrics, budget, logger };
 
-    const dns = options.listenDns.length === 0 ? undefined : await startDns(options, core);
+    const dns = options.listenDns.length === 0 ? undefined : await startDns(core);
     if (dns !== undefined) closers.push(() => dns.close());
-    const http = await startHttpAndGrpc(options, core, dns);
+    const http = await startHttpAndGrpc(core, dns);
     closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
@@ -102,6 +97,8 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       registry: store.location,
       try: firstCommand(options, http.addresses[0] ?? "").command,
     });
+    for (const name of options.ignoredFlags)
+      logger.warn(`--${name} has no effect any more; remove it, and bound the registry with --storage-limit`);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());
     certificate?.start();
@@ -122,10 +119,7 @@ async function openCertificate(
   return new module.ManagedCertificate(acme, data, logger.named("discovery/acme"));
 }
 
-async function startDns(
-  options: ServeOptions,
-  { discovery, metrics, budget, logger }: Core,
-): Promise<DnsServer> {
+async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
   const dns = await DnsServer.start({
     listen: options.listenDns,
     zones: options.dnsZones,
@@ -147,58 +141,31 @@ async function startDns(
 }
 
 /** The two protocols share their ports and their limits. */
-function startHttpAndGrpc(
-  options: ServeOptions,
-  core: Core,
-  dns: DnsServer | undefined,
-): Promise<HttpServer> {
-  const { tls, access, discovery, metrics, budget } = core;
-  const { listenHttp, clientLimit, waitTimeoutMs } = options;
+function startHttpAndGrpc(core: Core, dns: DnsServer | undefined): Promise<HttpServer> {
+  const { options, tls, discovery, metrics, budget } = core;
+  const { listenHttp, clientLimit } = options;
   const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
-  const reportClientLimit = clientLimitReporter(clientLimit, metrics, logger);
   const rateLimit = new RateLimit(options.rateLimit);
+  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   let overClientLimit = 0;
-  const onClientLimit: typeof reportClientLimit = (resource, client) => {
+  const onClientLimit = (of: "connections" | "polls", client: string): void => {
     overClientLimit++;
-    reportClientLimit(resource, client);
+    metrics.clientLimitRefusals.inc({ of });
+    const fields = { "remote-addr": client, of, "client-limit": clientLimit };
+    warn("a client reached --client-limit; rejecting its new connections or requests", fields);
   };
   discovery.activity.include(() => ({ refused: rateLimit.refused + overClientLimit }));
   const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
-  const services: ProtocolServices = {
-    access,
-    discovery,
-    logger,
-    metrics,
-    clients,
-    polls,
-    urls: new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`),
-    rateLimit,
-    allowCustomTokens: options.allowCustomTokens,
-  };
-  const app = createApp({
-    ...services,
-    waitTimeoutMs,
-    privateMetrics: options.privateMetrics,
-    logsRequests: options.logLevel === "debug",
-    profile: serviceProfile(options),
-    tokenLimits: {
-      needsKey: access.newKeys !== undefined,
-      maxSize: options.maxSize,
-      allowedDomains: options.dnsAllowedDomains,
-      clientPort: options.dnsClientPort,
-    },
-    dnsAddress: dns?.addresses[0],
-    recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
-    domainOf: dns && ((cluster) => dns.domainOf(cluster)),
-  });
+  const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
+  const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit };
   return HttpServer.start({
-    app,
+    app: createApp({ ...services, dns }),
     redirectApp: options.redirectsHttp
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,
-    grpcMethods: createV3Service({ ...services, logger: core.logger.named("discovery/v3") }).methods,
+    grpcMethods: v3Methods({ ...services, logger: core.logger.named("discovery/v3") }),
     listen: listenHttp,
     tls,
     budget,
@@ -206,21 +173,8 @@ function startHttpAndGrpc(
     clients,
     clientLimit,
     onClientLimit: (client) => onClientLimit("connections", client),
-    waitTimeoutMs,
+    waitTimeoutMs: options.waitTimeoutMs,
     index: () => discovery.baseIndex,
     logger,
   });
-}
-
-/** Returns a function that logs and counts each time a client exceeds `--client-limit`. */
-function clientLimitReporter(clientLimit: number, metrics: ServiceMetrics, logger: Logger) {
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-  return (resource: "connections" | "polls", client: string): void => {
-    metrics.clientLimitRefusals.inc({ of: resource });
-    warn("a client reached --client-limit; rejecting its new connections or requests", {
-      "remote-addr": client,
-      of: resource,
-      "client-limit": clientLimit,
-    });
-  };
 }

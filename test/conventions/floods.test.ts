@@ -2,8 +2,6 @@
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { expect, test, vi } from "vitest";
-import type { ProtocolServices } from "#discovery/service/protocol-services.ts";
-import { createV3Service } from "#discovery/v3/service.ts";
 import { History } from "#node/api/ui/history.ts";
 import { Ui, type UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Access } from "#node/api/ui/v2-keys.ts";
@@ -41,12 +39,11 @@ function namesIn(folder: string, pattern: RegExp): string[] {
 }
 
 test("every HTTP route and gRPC method of the service has a flood in service-floods.ts", async () => {
-  const { app, discovery } = await openHarness();
+  const { app, grpcMethods } = await openHarness();
   const routes = routesOf("filled-service");
   const table = app.routes.map(({ method, path }) => [method, path] as const);
   expect(unflooded(table, routes)).toEqual([]);
-  const { methods } = createV3Service({ discovery } as ProtocolServices);
-  expect([...methods.keys()].filter((path) => !routes.includes(path))).toEqual([]);
+  expect([...grpcMethods.keys()].filter((path) => !routes.includes(path))).toEqual([]);
 });
 
 test("every query parameter that selects a handler of the service has a flood in service-floods.ts", () => {

@@ -47,7 +47,9 @@ function object<T>(fields: Fields<T>): Schema {
 
 const SHARED = {
   state: {
-    ...text("complete once all members have registered, or the cluster has reported"),
+    ...text(
+      "complete once all members have registered, or the cluster has reported; `health` describes a running cluster",
+    ),
     enum: ["waiting", "complete"],
   },
   label: optional(text("the creator's label")),

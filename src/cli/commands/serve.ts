@@ -2,7 +2,7 @@
 
 import { flushCompileCache } from "node:module";
 import type { Writable } from "node:stream";
-import { readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
+import { ACCEPTED_FLAGS, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { serviceWording } from "#discovery/service-wording.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
@@ -30,6 +30,7 @@ export const serve: Command = {
   ],
   argumentWords: [],
   flags: SERVE_FLAGS,
+  variableFlags: ACCEPTED_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
     if (options === undefined) return printHelp(helpText(serve));

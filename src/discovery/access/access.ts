@@ -40,7 +40,7 @@ const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
 
 export class Access {
   readonly newKeys: KeyFile | undefined;
-  readonly requiresOwnerKey: boolean;
+  readonly #requiresOwnerKey: boolean;
   readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
@@ -57,7 +57,7 @@ export class Access {
     }
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
     this.adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);
-    this.requiresOwnerKey = requireOwnerKey;
+    this.#requiresOwnerKey = requireOwnerKey;
     this.#events = events;
   }
 
@@ -85,7 +85,7 @@ export class Access {
    * @throws RefusedError too_many_requests.
    */
   owner({ from, key }: Credentials, { signed, ownerKeyHash }: Cluster): Caller {
-    const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.requiresOwnerKey;
+    const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.#requiresOwnerKey;
     // In all other cases, the response does not reveal whether the key is an admin key.
     const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
     const keyName = isGuess ? this.#adminName({ from, key }) : this.adminKeys?.nameOf(key);
@@ -103,14 +103,14 @@ export class Access {
 
   /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
   mintOwnerKey(derived?: string): { readonly key: string; readonly hash: string } | undefined {
-    if (!this.requiresOwnerKey) return undefined;
+    if (!this.#requiresOwnerKey) return undefined;
     const key = derived ?? mintKey();
     return { key, hash: digestOf(key).toString("hex") };
   }
 
   #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
     if (hash === undefined) {
-      if (this.requiresOwnerKey)
+      if (this.#requiresOwnerKey)
         refuse(
           "key_required",
           "this token has no owner key, so this request needs an admin key; ask the operator",

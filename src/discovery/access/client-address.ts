@@ -4,6 +4,7 @@ import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
+import { cachedFor } from "#lib/cached-for.ts";
 import { Networks } from "#lib/networks.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
@@ -44,7 +45,7 @@ export class ClientAddresses {
   /** Like `addressOf`, for a gRPC call. */
   addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string {
     const address = normalise(withoutPort(call.remoteAddress));
-    if (!this.#isTrusted(address)) return isOfThisMachine(address) ? LOOPBACK : address;
+    if (!this.#isTrusted(address)) return ownAddresses().has(address) ? LOOPBACK : address;
     return this.#clientBehind(address, call.metadataAll("x-forwarded-for").join(","));
   }
 
@@ -107,18 +108,12 @@ function isOwn({ socket }: Incoming, address: string): boolean {
 
 /** Listing the network interfaces costs more than serving a call, so the list is reused for this long. */
 const OWN_ADDRESSES_MS = 5000;
-let ownAddresses = new Set<string>();
-let ownAddressesUntil = 0;
 
-/** A gRPC call does not expose its local address, so this checks all network interfaces. */
-function isOfThisMachine(address: string): boolean {
-  if (performance.now() >= ownAddressesUntil) {
-    const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-    ownAddresses = new Set(interfaces.map((entry) => normalise(entry.address)));
-    ownAddressesUntil = performance.now() + OWN_ADDRESSES_MS;
-  }
-  return ownAddresses.has(address);
-}
+/** A gRPC call does not expose its local address, so it is compared with those of all network interfaces. */
+const ownAddresses = cachedFor(OWN_ADDRESSES_MS, () => {
+  const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  return new Set(interfaces.map(({ address }) => normalise(address)));
+});
 
 /** Converts an IPv4-mapped address to IPv4 and drops any zone (`%eth0`). */
 function normalise(address: string): string {

@@ -38,8 +38,8 @@ export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
 }
 
-/** Existing configurations must still start. */
-const RETIRED_LIMIT = integer("ignored; replaced by --storage-limit", 0, 0, 1_000_000_000);
+/** Existing configurations must still start, so these are parsed. `--help` does not list them. */
+const IGNORED_FLAGS = { "registration-limit": text("ignored"), "store-write-limit": text("ignored") };
 
 export const SERVE_FLAGS = {
   "Public service": {
@@ -89,7 +89,6 @@ export const SERVE_FLAGS = {
       0,
       1_000_000,
     ),
-    "registration-limit": RETIRED_LIMIT,
     "client-limit": integer(
       "maximum open connections and long polls per client address (IPv6: per /64); 0 is unlimited",
       5000,
@@ -151,10 +150,7 @@ export const SERVE_FLAGS = {
     "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
-  Store: {
-    ...STORE_FLAGS,
-    "store-write-limit": RETIRED_LIMIT,
-  },
+  Store: STORE_FLAGS,
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
       acceptsEmptyVariable: true,
@@ -207,6 +203,8 @@ export const SERVE_FLAGS = {
   },
 };
 
+export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Ignored: IGNORED_FLAGS };
+
 /** The validated flags. The help texts above describe each field. */
 export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptions>>>;
 
@@ -214,10 +212,7 @@ export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptio
  * @returns undefined for `--help`.
  * @throws UsageError for an invalid flag or combination of flags.
  */
-export function readServeOptions(
-  argv: readonly string[],
-  environment: Readonly<Record<string, string | undefined>>,
-) {
+export function readServeOptions(argv: readonly string[], environment: Environment) {
   const { values, given, rest, help } = parseWithDefaults(argv, environment);
   if (help) return undefined;
   const publicHost = values.public || undefined;
@@ -239,7 +234,7 @@ export function readServeOptions(
     privateMetrics: values.privateMetrics,
     listenHttp: values.listenHttp,
     /** Canonical, without a trailing slash. */
-    publicUrl: values.publicUrl === "" ? undefined : values.publicUrl,
+    publicUrl: values.publicUrl || undefined,
     trustProxy: values.trustProxy,
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
@@ -253,7 +248,7 @@ export function readServeOptions(
             certFile: values.certFile,
             keyFile: values.keyFile,
             trustedCaFile: values.clientCertAuth ? values.trustedCaFile : undefined,
-            crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
+            crlFile: values.clientCrlFile || undefined,
           },
     access: {
       newKeyFile: values.newKey || undefined,
@@ -280,6 +275,8 @@ export function readServeOptions(
     dnsNameServerAddresses: values.dnsNameServerAddress,
     dnsSecondaries: values.dnsSecondary,
     dnsAllowTransfer: values.dnsAllowTransfer,
+    /** The names of the retired flags that are set. */
+    ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
     logLevel: values.logLevel,
     logFormat: values.logFormat,
   };
@@ -292,12 +289,12 @@ export function isExposed({ scheme, host }: HttpAddress): boolean {
 
 /** Passes the defaults of `--public` as the variables of the flags that were not set. */
 function parseWithDefaults(argv: readonly string[], environment: Environment) {
-  const parsed = parseFlags(SERVE_FLAGS, argv, environment);
+  const parsed = parseFlags(ACCEPTED_FLAGS, argv, environment);
   if (parsed.values.public === "") return parsed;
   const defaults = Object.entries(publicDefaults(parsed.values.public))
     .filter(([name]) => !parsed.given.has(name))
     .map(([name, value]) => [variableName(name, QUORATE_PREFIX), value] as const);
-  return parseFlags(SERVE_FLAGS, argv, { ...environment, ...Object.fromEntries(defaults) });
+  return parseFlags(ACCEPTED_FLAGS, argv, { ...environment, ...Object.fromEntries(defaults) });
 }
 
 function check(

@@ -59,7 +59,7 @@ export function readStoreOptions(
   const { store, storeEndpoints, storeSrv } = values;
   if (store === "sqlite") {
     // Otherwise each front end would silently keep a registry of its own.
-    const unused = [...given].find((name) => name.startsWith("store-"));
+    const unused = Object.keys(STORE_FLAGS).find((name) => given.has(name));
     if (unused !== undefined && !given.has("store")) throw new UsageError(`--${unused} needs --store etcd`);
     return undefined;
   }

@@ -3,14 +3,15 @@
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
 import { Hono } from "hono";
+import { cachedFor } from "#lib/cached-for.ts";
 import { loadLate } from "#lib/load-late.ts";
+import { clientMessageOf } from "../registry/store.ts";
 import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";
 import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpEnv, HttpHandler } from "./context.ts";
 import { plainFailure } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
-import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import { createToken } from "./new.ts";
 import { observe } from "./observe.ts";
@@ -30,8 +31,14 @@ import type { HttpServices } from "./services.ts";
 import { serveSigned } from "./signed.ts";
 import { deleteKey, getDomain, getKey, getKeyAsPage, keyFailure, limitReads, putKey } from "./token.ts";
 
+/** The check of `/health` writes to the registry, so the requests of this time share one. */
+const HEALTH_CACHE_MS = 1000;
+
 export function createApp(services: HttpServices): App {
-  const healthCheck = createHealthCheck(services.discovery);
+  const { discovery } = services;
+  const healthCheck = cachedFor(HEALTH_CACHE_MS, () =>
+    discovery.checkWritable().then(() => undefined, clientMessageOf),
+  );
   const browser = new BrowserPages(services, healthCheck);
   const readOnly = allowOnly("GET, HEAD");
   const createOnly = allowOnly("GET, PUT, POST");
@@ -47,8 +54,8 @@ export function createApp(services: HttpServices): App {
     .all(createOnly);
 
   app.use("/health", observe(services, "health"));
-  app.get("/health", health(healthCheck, services.discovery)).all(readOnly);
-  app.get("/readyz", readiness(services.discovery)).all(readOnly);
+  app.get("/health", health(healthCheck, discovery)).all(readOnly);
+  app.get("/readyz", readiness(discovery)).all(readOnly);
   app.get("/metrics", metricsPage(services)).all(readOnly);
   app.get("/version", version).all(readOnly);
   app.get("/openapi.json", openApi(services)).all(readOnly);

@@ -12,13 +12,6 @@ import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";
 import { eventBody, sizeNode } from "./v2-node.ts";
 
-export function customTokensRefusal(): V2Refusal {
-  return new V2Refusal(
-    "keyNotFound",
-    "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
-  );
-}
-
 /** Builds the error for an unknown custom token, with the command that creates it. */
 export function unknownCustomTokenRefusal({ key }: KeyName, baseUrl: string): V2Refusal {
   const path = key.split("/").map(encodeURIComponent).join("/");

@@ -104,7 +104,10 @@ function nodeOf(rest: readonly string[]): NodeName {
 /** New members must spell the URL exactly as the registered members did. */
 export function discoveryUrlOf({ token, kind, members }: Cluster, base: string): string {
   const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
-  return used ?? `${base}${kind === "custom" ? KEYS_ROOT : "/"}${encodeURI(token)}`;
+  return (
+    used ??
+    `${base}${kind === "custom" ? KEYS_ROOT : "/"}${encodeURI(token).replaceAll(/[?#]/g, encodeURIComponent)}`
+  );
 }
 
 export function decodePath(path: string): string | undefined {

@@ -2,6 +2,7 @@
  * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
+import { once } from "node:events";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import { logFailure } from "../service/log-failure.ts";
@@ -40,7 +41,7 @@ export async function answerPoll(
     token: key.token,
     id: key.node.type === "member" ? key.node.id : undefined,
     waitIndex: waitIndexOf(parameters) || readIndex + 1,
-    timeoutMs: services.waitTimeoutMs,
+    timeoutMs: services.options.waitTimeoutMs,
     signal: ended.signal,
   });
   // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
@@ -60,17 +61,20 @@ export async function answerPoll(
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
     async start(controller) {
-      const outcome = await Promise.race([waited, aborted(ended.signal)]);
+      // A poll that is still reading an unreachable store must also end at shutdown.
+      const stopped = once(ended.signal, "abort").then((): WaitOutcome => ({ type: "quiet" }));
+      const outcome = await Promise.race([waited, stopped]);
       forget();
       if (cancelled) return;
       // The headers are already sent, so only an aborted response makes etcd reread the token.
-      if (outcome?.type === "stale") cutOff();
-      const text = outcome === undefined ? "" : bodyOf(key, outcome);
+      if (outcome.type === "stale") cutOff();
+      const text = bodyOf(key, outcome);
       if (text !== "") controller.enqueue(new TextEncoder().encode(text));
       controller.close();
     },
     cancel() {
       cancelled = true;
+      forget();
       ended.abort();
     },
   });
@@ -91,13 +95,6 @@ async function outcomeOf({ discovery, logger }: HttpServices, request: WaitReque
     await delay(UNREADABLE_PAUSE_MS, undefined, { signal: request.signal }).catch(() => undefined);
     return { type: "quiet" };
   }
-}
-
-function aborted(signal: AbortSignal): Promise<undefined> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(undefined);
-    else signal.addEventListener("abort", () => resolve(undefined), { once: true });
-  });
 }
 
 /** Returns the index of the first wanted event. The default, 0, means the next event. */

@@ -107,8 +107,8 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     clientPort: clientPortOf(one("client-port")),
     srvName: one("srv-name"),
     baseUrl,
-    ...(domain === undefined ? {} : { domain }),
-    ...(declared.length === 0 ? {} : { declared }),
+    domain,
+    declared,
   };
 }
 

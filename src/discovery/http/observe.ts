@@ -6,7 +6,7 @@ import { keyNamesOf } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
 export function observe(services: HttpServices, endpoint: EndpointLabel): HttpMiddleware {
-  const { metrics, logger, clients, logsRequests } = services;
+  const { metrics, logger, clients, options } = services;
   return async (c, next) => {
     const startedAt = performance.now();
     await next();
@@ -14,7 +14,7 @@ export function observe(services: HttpServices, endpoint: EndpointLabel): HttpMi
     const { status } = c.res;
     const isPoll = endpoint === "token" && url.includes("wait=true");
     metrics.answered(endpoint, method, status, isPoll ? undefined : startedAt);
-    if (!logsRequests) return;
+    if (options.logLevel !== "debug") return;
     logger.debug("request", {
       method,
       ...(endpoint === "token" ? keyFieldsOf(path) : { path }),

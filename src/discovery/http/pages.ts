@@ -5,13 +5,13 @@ import { VERSION } from "#lib/version.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import { assetName, findAsset } from "#wire/web/assets.ts";
+import { servedZones } from "../config/served-zones.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import type { Discovery } from "../service/service.ts";
-import type { BrowserPages } from "./browser/pages.ts";
+import type { BrowserPages, HealthCheck } from "./browser/pages.ts";
 import { durationText } from "./browser/time-text.ts";
 import type { HttpHandler } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
-import type { HealthCheck } from "./health.ts";
 import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
@@ -46,7 +46,7 @@ export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler
 export function metricsPage(services: HttpServices): HttpHandler {
   const { registry } = services.metrics;
   return async (c) => {
-    if (services.privateMetrics === true && !services.clients.isLocal(c))
+    if (services.options.privateMetrics && !services.clients.isLocal(c))
       services.access.admin(credentialsOf(services, c));
     return new Response(await metricsText(registry), {
       headers: { "Content-Type": registry.contentType, "Cache-Control": "no-store" },
@@ -67,16 +67,17 @@ export function openApi({ urls }: HttpServices): HttpHandler {
   };
 }
 
-export function about({ profile, urls }: HttpServices): HttpHandler {
-  const { acme, contact, zones } = profile;
+export function about({ options, urls }: HttpServices): HttpHandler {
+  const [isPublic, acme] = [options.publicHost !== undefined, options.acme !== undefined];
+  const settings = { public: isPublic, acme, contact: options.contact, zones: servedZones(options) };
   return (c) => {
-    const body: About = { url: urls.baseOf(c), public: profile.public, acme, contact, zones };
+    const body: About = { url: urls.baseOf(c), ...settings };
     return Response.json(body, { headers: { "Cache-Control": "no-store" } });
   };
 }
 
 /** RFC 9116. The file comes from the current settings, so its expiry moves with the clock. */
-export function securityText({ profile: { contact } }: HttpServices): HttpHandler {
+export function securityText({ options: { contact } }: HttpServices): HttpHandler {
   return () => {
     if (contact === undefined) return plainError(404, "the operator has not set --contact");
     const day = new Date(Date.now() + SECURITY_TEXT_VALID_MS).toISOString().slice(0, 10);
@@ -95,7 +96,7 @@ export function home(services: HttpServices, browser: BrowserPages): HttpHandler
 
 const usage = (
   baseUrl: string,
-  { profile: { contact, tokenTtlMs }, privateMetrics }: HttpServices,
+  { options: { contact, tokenTtlMs, privateMetrics } }: HttpServices,
 ): Response =>
   new Response(
     `quorate ${VERSION}: discovery and bootstrap for etcd clusters
@@ -104,7 +105,7 @@ GET /new?size=3     create a token and return its discovery URL
 GET /TOKEN?status   list the members that have registered
 GET /TOKEN?domain   print the domain for etcd --discovery-srv
 GET /health         check that registrations can be stored
-${privateMetrics === true ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
+${privateMetrics ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
 
 Start each member with one of:
   etcd --discovery ${baseUrl}/TOKEN   (etcd 2 to 3.6)

@@ -80,22 +80,14 @@ export async function bodyText(c: HttpContext): Promise<string> {
     if (Number(declared) > BODY_BYTES_MAX) throw tooLarge(c);
     return c.req.text();
   }
-  const reader = c.req.raw.body?.getReader();
-  if (reader === undefined) return "";
-  const decoder = new TextDecoder();
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  let text = "";
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) return text + decoder.decode();
-    const chunk = value as Uint8Array;
+  for await (const chunk of (c.req.raw.body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += chunk.byteLength;
-    if (bytes > BODY_BYTES_MAX) {
-      await reader.cancel();
-      throw tooLarge(c);
-    }
-    text += decoder.decode(chunk, { stream: true });
+    if (bytes > BODY_BYTES_MAX) throw tooLarge(c);
+    chunks.push(chunk);
   }
+  return new TextDecoder().decode(Buffer.concat(chunks));
 }
 
 function tooLarge(c: HttpContext): V2Refusal {
@@ -110,13 +102,8 @@ export function quote(text: string): string {
   return JSON.stringify(truncate(text, QUOTED_LENGTH_MAX));
 }
 
-/** Reads a parameter like Go's `strconv.ParseBool`, with false as the default. @throws V2Refusal invalidField. */
-export function booleanParameter(parameters: URLSearchParams, name: string): boolean {
-  return optionalBoolean(parameters, name) ?? false;
-}
-
-/** Like `booleanParameter`, but returns undefined if the parameter is absent. */
-export function optionalBoolean(parameters: URLSearchParams, name: string): boolean | undefined {
+/** Reads a parameter like Go's `strconv.ParseBool`. Undefined if it is absent. @throws V2Refusal invalidField. */
+export function booleanParameter(parameters: URLSearchParams, name: string): boolean | undefined {
   const given = parameters.get(name);
   if (given === null) return undefined;
   const value = parseGoBool(given);

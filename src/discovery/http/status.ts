@@ -34,10 +34,10 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Cluster): TokenStatus {
-  const voters = votersOf(cluster);
-  const complete = initialCluster(cluster);
-  const domain = domainOf?.(cluster) ?? cluster.domain;
+/** The admin API includes these fields. scripts/reference/openapi/schemas.ts describes them. */
+export function statusOf({ options, dns }: HttpServices, cluster: Cluster): TokenStatus {
+  // A declared member is not waiting until it has registered.
+  const waiting = isSealed(cluster) ? [] : votersOf(cluster).filter((member) => member.from !== "");
   const health = healthOf(cluster, Date.now());
   return {
     state: stateOf(cluster),
@@ -47,19 +47,14 @@ export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Clust
     registered: registeredCount(cluster),
     missing: vacanciesOf(cluster),
     members: membersOf(cluster, health),
-    // A declared member is not waiting until it has registered.
-    waiting: isSealed(cluster)
-      ? []
-      : voters
-          .filter((member) => member.from !== "")
-          .map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
+    waiting: waiting.map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
     warnings: warningsOf(cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
-    ...(complete === undefined ? {} : { initial_cluster: complete }),
-    ...(domain === undefined ? {} : { domain }),
-    client_port: cluster.clientPort ?? tokenLimits.clientPort,
+    initial_cluster: initialCluster(cluster),
+    domain: dns?.domainOf(cluster) ?? cluster.domain,
+    client_port: cluster.clientPort ?? options.dnsClientPort,
     created_at: isoTime(cluster.createdAt),
-    ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
+    expires_at: optionalTime(cluster.expiresAt),
     cluster_id: clusterIdOf(cluster),
     health: health?.state,
     checked_at: optionalTime(health?.checkedAt),
@@ -69,6 +64,7 @@ export function statusOf({ tokenLimits, domainOf }: HttpServices, cluster: Clust
   };
 }
 
+/** Counts the voting members of the last report, or else all registrations. */
 export function registeredCount(cluster: Cluster): number {
   return (isFollowed(cluster) ? currentVoters(cluster) : cluster.members).length;
 }
@@ -99,21 +95,17 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
     rank,
     role: roleOf(cluster, rank),
     registered_at: isoTime(member.registeredAt),
-    ...(member.from === "" ? {} : { from: member.from }),
+    from: member.from || undefined,
   }));
 }
 
 function signedOf(cluster: Cluster): StatusSigned {
-  const [descriptor, report, reportedAt] = [
-    descriptorOf(cluster),
-    reportOf(cluster),
-    cluster.signed?.reportedAt,
-  ];
+  const [descriptor, report] = [descriptorOf(cluster), reportOf(cluster)];
   return {
     found_until: descriptor?.foundUntil ? isoTime(descriptor.foundUntil) : undefined,
     generation: report?.generation,
     sequence: report?.sequence,
-    reported_at: optionalTime(reportedAt),
+    reported_at: optionalTime(cluster.signed?.reportedAt),
   };
 }
 
@@ -121,14 +113,17 @@ function isoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
+/** Formats milliseconds since 1970 as RFC 3339. */
 export function optionalTime(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : isoTime(ms);
 }
 
+/** Returns a phrase such as `1 of 3 members registered`. */
 export function summaryOf(cluster: Cluster): string {
   const members = currentVoters(cluster).length;
+  // The word "complete" would contradict a vacancy or a degraded cluster.
   if (isFollowed(cluster))
-    return `complete: the cluster has ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
+    return `the cluster last reported ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
   const proxies = cluster.members.length - members;
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)

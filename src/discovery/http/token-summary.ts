@@ -23,7 +23,7 @@ export function tokenSummary(cluster: Cluster): TokenSummary {
     health: health?.state,
     checked_at: optionalTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
-    ...(cluster.expiresAt === undefined ? {} : { expires_at: new Date(cluster.expiresAt).toISOString() }),
+    expires_at: optionalTime(cluster.expiresAt),
     problem: problemOf(cluster, now)?.text,
   };
 }

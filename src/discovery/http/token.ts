@@ -15,11 +15,11 @@ import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
 import { bindingsOf, type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
-import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
+import { putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { plainFailure, refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
 import { answerPoll } from "./long-poll.ts";
-import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
+import { booleanParameter, formOf, queryOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
@@ -83,9 +83,9 @@ export function getDomain(services: HttpServices): HttpMiddleware {
     try {
       const { key, cluster } = await locate(services, c);
       if (key.node.type !== "directory") return plainError(404, "add ?domain to the discovery URL itself");
-      if (services.domainOf === undefined)
+      if (services.dns === undefined)
         return plainError(404, "this service does not serve DNS; start it with --listen-dns");
-      const domain = services.domainOf(cluster);
+      const domain = services.dns.domainOf(cluster);
       return domain === undefined ? plainError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
     } catch (error) {
       return plainFailure(services, c, refusalOf(services, c, error));
@@ -97,27 +97,25 @@ export async function getKey(services: HttpServices, c: HttpContext): Promise<Re
   const parameters = queryOf(c);
   if (!wantsStatus(c, parameters) || parameters.has("wait"))
     refuseSigned(namesOf(services, c)[0]?.token ?? "");
-  const located = await locate(services, c);
-  const { key, cluster } = located;
+  const { key, cluster, index } = await locate(services, c);
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
     // A cached token may lack a member that registered elsewhere. A balancer can retry a 503, but not an open poll.
     const awaited = key.node;
     if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
       services.discovery.checkReady();
-    return answerPoll(services, c, key, parameters, located.index);
+    return answerPoll(services, c, key, parameters, index);
   }
-  if (key.node.type === "directory") await requestLane(c).nextTurn();
-  if (key.node.type === "directory" && wantsStatus(c, parameters))
-    return answerStatus(services, cluster, located.index);
+  const isDirectory = key.node.type === "directory";
+  if (isDirectory) await requestLane(c).nextTurn();
+  if (isDirectory && wantsStatus(c, parameters)) return answerStatus(services, cluster, index);
   refuseSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
-  const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;
-  return v2Response(200, eventBody("get", node), located.index, headers);
+  return v2Response(200, eventBody("get", node), index, isDirectory ? { Vary: "Accept" } : undefined);
 }
 
-function nodeOf(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
+function nodeOf(key: KeyName, cluster: Cluster, sorted = false): V2Node {
   const { node } = key;
   if (node.type === "directory") return directoryNode(key, cluster, sorted);
   if (node.type === "size") return sizeNode(key, cluster);
@@ -140,7 +138,7 @@ export async function putKey(services: HttpServices, c: HttpContext): Promise<Re
   if (unsupported !== undefined) {
     throw new V2Refusal("invalidField", `${unsupported} is not supported here: registrations are permanent`);
   }
-  const prevExist = optionalBoolean(form, "prevExist") ?? optionalBoolean(query, "prevExist");
+  const prevExist = booleanParameter(form, "prevExist") ?? booleanParameter(query, "prevExist");
   const value = parameter("value");
 
   switch (key.node.type) {
@@ -228,7 +226,7 @@ export async function deleteKey(services: HttpServices, c: HttpContext): Promise
     return deleted(memberNode(key, removed.member), removed.index);
   }
   // This throws "Key not found" unless the key is `_config` or its size.
-  nodeOf(key, cluster, false);
+  nodeOf(key, cluster);
   throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
 }
 
@@ -263,7 +261,11 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
   const { path } = c.req;
   const names = keyNamesOf(path);
   if (names === undefined) throw new V2Refusal("invalidField", "the path has a % that cannot be decoded");
-  if (names[0]?.kind === "custom" && !services.allowCustomTokens) throw customTokensRefusal();
+  if (names[0]?.kind === "custom" && !services.options.allowCustomTokens)
+    throw new V2Refusal(
+      "keyNotFound",
+      "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
+    );
   const problem = names.length === 0 ? customNameProblem(path) : undefined;
   if (problem !== undefined) throw new V2Refusal("invalidField", problem);
   return names;

@@ -108,13 +108,9 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     sealedIndex: undefined,
   };
   if (declared.length === 0) return cluster;
-  const members = declareMembers(cluster, declared, discoveryUrlOf(request.baseUrl, token), moment.now);
+  const members = declareMembers(cluster, declared, `${request.baseUrl.replace(/\/+$/, "")}/${token}`);
   const sealedIndex = members.length === request.size ? members.at(-1)?.createdIndex : undefined;
   return { ...cluster, members, sealedIndex };
-}
-
-function discoveryUrlOf(baseUrl: string, token: Token): string {
-  return `${baseUrl.replace(/\/+$/, "")}/${token}`;
 }
 
 /**
@@ -128,37 +124,18 @@ export function createCustomCluster(
   size: number,
   existing: Cluster | undefined,
   moment: Moment,
-  { label, caller, ownerKeyHash }: Ownership = {},
+  ownership?: Ownership,
 ): Cluster {
-  if (existing !== undefined) {
-    if (existing.size === size) return existing;
-    refuse(
-      "size_fixed",
-      `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}; use another token`,
-    );
-  }
-  checkSize(rules, size);
-  return {
-    token,
-    kind: "custom",
-    size,
-    createdIndex: moment.nextIndex,
-    createdAt: moment.now,
-    expiresAt: moment.now + rules.tokenTtlMs,
-    domain: undefined,
-    clientPort: undefined,
-    label: checkLabel(label),
-    createdBy: caller?.keyName,
-    createdFrom: caller?.from,
-    ownerKeyHash,
-    refusals: undefined,
-    signed: undefined,
-    members: [],
-    removed: [],
-    sealedIndex: undefined,
-  };
+  if (existing === undefined)
+    return { ...createCluster(rules, token, { ...ownership, size, baseUrl: "" }, moment), kind: "custom" };
+  if (existing.size === size) return existing;
+  return refuse(
+    "size_fixed",
+    `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}; use another token`,
+  );
 }
 
+/** @throws RefusedError size_out_of_range. */
 export function checkSize({ maxSize }: Rules, size: number): void {
   if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
   refuse(
@@ -179,7 +156,6 @@ function declareMembers(
   cluster: Cluster,
   declared: readonly Declaration[],
   discoveryUrl: string,
-  now: number,
 ): readonly Member[] {
   if (declared.length > cluster.size)
     refuse(
@@ -203,7 +179,7 @@ function declareMembers(
       name,
       peerUrls: [peerUrl],
       createdIndex: cluster.createdIndex + 1 + members.length,
-      registeredAt: now,
+      registeredAt: cluster.createdAt,
       from: "",
       discoveryUrl,
       answered: false,
@@ -222,9 +198,6 @@ function readDeclaration(value: string): MemberValue {
     return refuse(
       "bad_declaration",
       `the declared member ${JSON.stringify(value)} cannot be used: ${error.message}`,
-      {
-        cause: error,
-      },
     );
   }
   return refuse(

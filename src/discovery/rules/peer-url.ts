@@ -24,6 +24,15 @@ export interface PeerUrl {
 const SHAPE = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i;
 const AUTHORITY = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::([^:]*))?$/;
 const PORT_MAX = 65_535;
+const REACH_OF_RANGE: Readonly<Record<string, Reach>> = {
+  loopback: "loopback",
+  unspecified: "unspecified",
+  linkLocal: "link-local",
+  private: "private",
+  uniqueLocal: "private",
+  carrierGradeNat: "private",
+  unicast: "public",
+};
 
 /** @throws RefusedError value_malformed. */
 export function parsePeerUrl(text: string, kind: "peer" | "client" = "peer"): PeerUrl {
@@ -124,22 +133,6 @@ function readIpv6(text: string): Host | undefined {
 }
 
 function reachOf({ host, range }: Host): Reach {
-  switch (range) {
-    case undefined:
-      return host === "localhost" || host.endsWith(".localhost") ? "loopback" : "name";
-    case "loopback":
-      return "loopback";
-    case "unspecified":
-      return "unspecified";
-    case "linkLocal":
-      return "link-local";
-    case "private":
-    case "uniqueLocal":
-    case "carrierGradeNat":
-      return "private";
-    case "unicast":
-      return "public";
-    default:
-      return "other";
-  }
+  if (range !== undefined) return REACH_OF_RANGE[range] ?? "other";
+  return host === "localhost" || host.endsWith(".localhost") ? "loopback" : "name";
 }

@@ -27,8 +27,8 @@ export function newTokenCommand(baseUrl: string): string {
 }
 
 /** Throws a RefusedError. The message must name the problem, the offending value and the next step. */
-export function refuse(code: RefusalCode, message: string, options?: ErrorOptions): never {
-  throw new RefusedError(code, message, options);
+export function refuse(code: RefusalCode, message: string): never {
+  throw new RefusedError(code, message);
 }
 
 export function refuseCursor(): never {

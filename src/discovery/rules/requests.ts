@@ -23,7 +23,7 @@ export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
 
 export interface CreateRequest extends Ownership, Pick<Cluster, "idempotencyHash" | "parametersHash"> {
   readonly size: number;
-  readonly domain?: string;
+  readonly domain?: string | undefined;
   /** The port for the client SRV records, from 1 to 65535. */
   readonly clientPort?: number | undefined;
   /** The value of `--discovery-srv-name`. Empty means none. */

@@ -6,10 +6,12 @@ import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { RateLimit } from "../access/rate-limit.ts";
+import type { ServeOptions } from "../config/serve-flags.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
 
 export interface ProtocolServices {
+  readonly options: ServeOptions;
   readonly access: Access;
   readonly discovery: Discovery;
   readonly logger: Logger;
@@ -18,5 +20,4 @@ export interface ProtocolServices {
   readonly urls: PublicUrls;
   readonly rateLimit: RateLimit;
   readonly polls: OpenPolls;
-  readonly allowCustomTokens: boolean;
 }

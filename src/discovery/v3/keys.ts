@@ -82,11 +82,8 @@ function tokenIn(name: string): Token | undefined {
 
 /** Returns the pairs in a range with a revision of at least `since`, sorted by key. */
 export function pairsIn(cluster: Cluster, range: TokenRange, since = 0): readonly Pair[] {
-  let pairs = pairsOf.get(cluster);
-  if (pairs === undefined) {
-    pairs = allPairs(cluster, range);
-    pairsOf.set(cluster, pairs);
-  }
+  const pairs = pairsOf.get(cluster) ?? allPairs(cluster, range);
+  pairsOf.set(cluster, pairs);
   return pairs.filter(
     ({ key, revision }) =>
       revision >= since && key >= range.start && (range.end === undefined || key < range.end),

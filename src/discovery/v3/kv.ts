@@ -11,11 +11,10 @@ import type { MemberId, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
-import { newTokenCommand, refuse, TokenGoneError } from "../rules/refusal.ts";
+import { newTokenCommand, refuse } from "../rules/refusal.ts";
 import { isSignedToken, refuseSigned } from "../rules/signed/signed-only.ts";
 import { v3NameOf } from "../rules/v3-name.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
-import { logFailure } from "../service/log-failure.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import type { Registration } from "../service/service.ts";
 import { FirstRequests } from "./first-request.ts";
@@ -54,7 +53,7 @@ export class RegistryKv {
       const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {
-      throw this.#rpcErrorOf(error, call);
+      throw rpcErrorOf(this.#services, call, error);
     }
   }
 
@@ -77,23 +76,15 @@ export class RegistryKv {
           : await this.#putMember(key.token, key.id, value, call);
       const range = request.prevKv && !created ? tokenRangeOf(request.key, new Uint8Array()) : undefined;
       const [before] = range === undefined ? [] : pairsIn(cluster, range);
-      const header = headerAt(index);
-      return { header, prevKv: before && keyValueOf(before) };
+      return { header: headerAt(index), prevKv: before && keyValueOf(before) };
     } catch (error) {
-      throw this.#rpcErrorOf(error, call);
+      throw rpcErrorOf(this.#services, call, error);
     }
-  }
-
-  #rpcErrorOf(error: unknown, call: Call): RpcError {
-    const { logger, urls } = this.#services;
-    return error instanceof TokenGoneError
-      ? new RpcError(Code.notFound, error.messageWithAdvice(urls.baseOfCall(call)))
-      : rpcErrorOf(error, () => logFailure(logger, call.path, error));
   }
 
   /** Creates a custom token in the way that etcd's documentation describes. */
   async #putSize(token: Token, value: string, call: Call): Promise<PutResult> {
-    const { access, discovery, rateLimit, clients, urls, allowCustomTokens } = this.#services;
+    const { access, discovery, rateLimit, clients, urls, options } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
       throw new RpcError(
@@ -110,7 +101,7 @@ export class RegistryKv {
           `name, such as a UUID in upper case, or get a token: ${newTokenCommand(urls.baseOfCall(call))}`,
       );
     }
-    if (!allowCustomTokens) {
+    if (!options.allowCustomTokens) {
       throw new RpcError(
         Code.permissionDenied,
         "custom tokens are disabled (--allow-custom-tokens); get a token from /new",

@@ -1,15 +1,21 @@
-/** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. Pure. */
+/** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. */
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import type { Call } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { clientMessageOf } from "../registry/store.ts";
+import { TokenGoneError } from "../rules/refusal.ts";
+import { logFailure } from "../service/log-failure.ts";
+import type { ProtocolServices } from "../service/protocol-services.ts";
 import { REFUSAL_STATUSES } from "../service/refusal-statuses.ts";
 
-/** @param onFailure Called with any error that is not a refusal, such as a full disk or a bug. */
-export function rpcErrorOf(error: unknown, onFailure: (error: unknown) => void): RpcError {
+/** Logs an error that is not a refusal, such as a full disk or a bug. */
+export function rpcErrorOf({ logger, urls }: ProtocolServices, call: Call, error: unknown): RpcError {
+  if (error instanceof TokenGoneError)
+    return new RpcError(Code.notFound, error.messageWithAdvice(urls.baseOfCall(call)));
   if (error instanceof RpcError) return error;
   const code = error instanceof RefusedError ? REFUSAL_STATUSES[error.code]?.[1] : undefined;
   if (code !== undefined) return new RpcError(code, messageOf(error));
-  onFailure(error);
+  logFailure(logger, call.path, error);
   return new RpcError(
     error instanceof EnvironmentError ? Code.unavailable : Code.internal,
     clientMessageOf(error),

@@ -1,35 +1,31 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
-import { bidiStream, type Method, type Methods, type ServerStream, unary } from "#wire/grpc/service.ts";
+import { bidiStream, type Method, type Methods, unary } from "#wire/grpc/service.ts";
 import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
-import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { Auth, KV, Watch } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { isKey } from "../access/key-file.ts";
-import { TOO_MANY_WAIT } from "../access/open-polls.ts";
-import { logFailure } from "../service/log-failure.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import { headerAt } from "./keys.ts";
 import { RegistryKv } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
-import { TokenWatchStream, trackWatches, type Watches } from "./watch-stream.ts";
+import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
-export interface V3Service {
-  readonly methods: Methods;
-  /** Number of open watches. */
-  readonly watching: number;
-}
-
-/** The code must be Unavailable. After any other code, a waiting member repeats its watch in an endless loop. */
-const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
-const REJECT_DELAY_MS = 2000;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
+const UNSUPPORTED: Method = {
+  type: "unary",
+  answer() {
+    throw ONLY_DISCOVERY;
+  },
+};
 
-export function createV3Service(services: ProtocolServices): V3Service {
+/** Returns the methods by path. Watches follow the registry until the service closes. */
+export function v3Methods(services: ProtocolServices): Methods {
   const kv = new RegistryKv(services);
   const watches = trackWatches(services.discovery);
 
-  const methods = new Map<string, Method>([
+  return new Map<string, Method>([
     [
       KV.Range.path,
       unary(
@@ -43,13 +39,13 @@ export function createV3Service(services: ProtocolServices): V3Service {
       KV.Put.path,
       unary(KV.Put.decodeRequest, KV.Put.encodeResponse, (request, call) => kv.put(request, call)),
     ],
-    [KV.DeleteRange.path, refused(ONLY_DISCOVERY)],
-    [KV.Txn.path, refused(ONLY_DISCOVERY)],
-    [KV.Compact.path, refused(ONLY_DISCOVERY)],
+    [KV.DeleteRange.path, UNSUPPORTED],
+    [KV.Txn.path, UNSUPPORTED],
+    [KV.Compact.path, UNSUPPORTED],
     [
       Watch.Watch.path,
       bidiStream(Watch.Watch.decodeRequest, Watch.Watch.encodeResponse, (stream) =>
-        serveWatch(stream, services, watches),
+        new TokenWatchStream(stream, services, watches).start(),
       ),
     ],
     [
@@ -69,41 +65,4 @@ export function createV3Service(services: ProtocolServices): V3Service {
       }),
     ],
   ]);
-  return {
-    methods,
-    get watching() {
-      return watches.size;
-    },
-  };
-}
-
-function serveWatch(
-  stream: ServerStream<WatchRequest, WatchResponse>,
-  services: ProtocolServices,
-  watches: Watches,
-): void {
-  const { discovery, clients, polls } = services;
-  const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
-  const address = clients.addressOfCall(stream.call);
-  const watchStream = new TokenWatchStream(stream, {
-    discovery,
-    watches,
-    onFailure,
-    onClose: () => forget?.(),
-  });
-  // This error makes the client reconnect and resume without missing an event.
-  const end = (): void => watchStream.fail(RPC_ERRORS.stopped);
-  const forget = polls.add(address, end);
-  if (forget !== undefined) watchStream.start();
-  // Delay the error, because the client retries immediately.
-  else setTimeout(() => watchStream.fail(TOO_MANY), REJECT_DELAY_MS).unref();
-}
-
-function refused(error: RpcError): Method {
-  return {
-    type: "unary",
-    answer() {
-      throw error;
-    },
-  };
 }

@@ -14,11 +14,13 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
+import type { ProtocolServices } from "../service/protocol-services.ts";
 import type { Discovery } from "../service/service.ts";
 import { TokenWaiters } from "../service/token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
@@ -32,6 +34,10 @@ const EVENTS_MAX = 100;
 const PROGRESS_MS = 600_000;
 /** The watch ID in responses that concern the whole stream or a rejected watch. */
 const NO_ID = -1;
+/** The code must be Unavailable. After any other code, a waiting member repeats its watch in an endless loop. */
+const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
+/** Delays that error, because the client retries immediately. */
+const REJECT_DELAY_MS = 2000;
 
 export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
 
@@ -52,17 +58,10 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">): Watches {
   return watches;
 }
 
-export interface TokenWatchStreamOptions {
-  readonly discovery: Discovery;
-  readonly watches: Watches;
-  readonly onFailure: (error: unknown) => void;
-  /** Called when the stream ends for any reason. */
-  readonly onClose: () => void;
-}
-
 export class TokenWatchStream {
   readonly #stream: ServerStream<WatchRequest, WatchResponse>;
-  readonly #options: TokenWatchStreamOptions;
+  readonly #services: ProtocolServices;
+  readonly #allWatches: Watches;
   readonly #watches = new Map<number, OpenWatch>();
   #nextId = 0;
   /** False while backpressure or the lane holds back events. */
@@ -71,14 +70,27 @@ export class TokenWatchStream {
   #hasTurn = false;
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
+  #releaseSlot: (() => void) | undefined;
 
-  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: TokenWatchStreamOptions) {
+  constructor(
+    stream: ServerStream<WatchRequest, WatchResponse>,
+    services: ProtocolServices,
+    allWatches: Watches,
+  ) {
     this.#stream = stream;
-    this.#options = options;
+    this.#services = services;
+    this.#allWatches = allWatches;
   }
 
+  /** The stream counts towards `--client-limit`. */
   start(): void {
-    const stream = this.#stream;
+    const [stream, { clients, polls }] = [this.#stream, this.#services];
+    // This error makes the client reconnect and resume without missing an event.
+    this.#releaseSlot = polls.add(clients.addressOfCall(stream.call), () => this.fail(RPC_ERRORS.stopped));
+    if (this.#releaseSlot === undefined) {
+      setTimeout(() => this.fail(TOO_MANY), REJECT_DELAY_MS).unref();
+      return;
+    }
     stream.onMessage((request) => this.#request(request));
     stream.onDrain(() => this.#drained());
     // Like etcd, end the stream when the client closes its side.
@@ -89,16 +101,14 @@ export class TokenWatchStream {
     stream.call.onCancel(() => this.#close());
   }
 
-  fail(error: RpcError): void {
-    this.#stream.fail(error);
+  fail(error: unknown): void {
+    this.#stream.fail(rpcErrorOf(this.#services, this.#stream.call, error));
     this.#close();
   }
 
   send(fields: Partial<WatchResponse>): void {
-    if (
-      this.#stream.write(newWatchResponse({ header: headerAt(this.revisionOf(fields.watchId)), ...fields }))
-    )
-      return;
+    const header = headerAt(this.revisionOf(fields.watchId));
+    if (this.#stream.write(newWatchResponse({ header, ...fields }))) return;
     this.isReading = false;
     this.#applyBackpressure();
   }
@@ -107,7 +117,7 @@ export class TokenWatchStream {
   revisionOf(watchId = NO_ID): number {
     const watch = this.#watches.get(watchId);
     const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
-    return Math.max(this.#options.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
+    return Math.max(this.#services.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
   }
 
   #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
@@ -120,7 +130,7 @@ export class TokenWatchStream {
           this.#isCreating = false;
           this.#applyBackpressure();
         })
-        .catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
+        .catch((error: unknown) => this.fail(error));
     } else if (cancelRequest !== undefined) {
       const { watchId } = cancelRequest;
       const watch = this.#watches.get(watchId);
@@ -138,16 +148,15 @@ export class TokenWatchStream {
       return this.#refuse(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
     if (this.#watches.has(request.watchId) && request.watchId !== 0)
       return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
-    const found = await this.#options.discovery.find(range.token);
-    if (this.#isClosed) return undefined;
+    const found = await this.#services.discovery.find(range.token);
+    if (this.#isClosed) return;
     // The rest of this method must be synchronous, or the watch could miss a change.
     const watch = new OpenWatch(this, this.#idFor(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
     this.send({ watchId: watch.id, created: true });
-    this.#options.watches.add(watch);
+    this.#allWatches.add(watch);
     if (found.type === "live") watch.changed(found.cluster);
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
-    return undefined;
   }
 
   #idFor({ watchId }: WatchCreateRequest): number {
@@ -156,9 +165,8 @@ export class TokenWatchStream {
     return this.#nextId++;
   }
 
-  #refuse(cancelReason: string): undefined {
+  #refuse(cancelReason: string): void {
     this.send({ watchId: NO_ID, created: true, canceled: true, cancelReason });
-    return undefined;
   }
 
   #drained(): void {
@@ -195,10 +203,10 @@ export class TokenWatchStream {
 
   catchUp(watch: OpenWatch): void {
     const reread = async (): Promise<void> => {
-      const found = await this.#options.discovery.find(watch.token);
+      const found = await this.#services.discovery.find(watch.token);
       if (this.#watches.get(watch.id) === watch) watch.resume(found);
     };
-    reread().catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
+    reread().catch((error: unknown) => this.fail(error));
   }
 
   #sendProgress(): void {
@@ -208,14 +216,14 @@ export class TokenWatchStream {
 
   #forget(watch: OpenWatch): void {
     this.#watches.delete(watch.id);
-    this.#options.watches.delete(watch);
+    this.#allWatches.delete(watch);
   }
 
   #close(): void {
     this.#isClosed = true;
     clearInterval(this.#progress);
     for (const watch of this.#watches.values()) this.#forget(watch);
-    this.#options.onClose();
+    this.#releaseSlot?.();
   }
 }
 

@@ -11,7 +11,7 @@ export interface StatusMember {
   /** RFC 3339. Absent for a reported member. */
   readonly registered_at?: string;
   /** The client's address. Absent for a declared member that has not registered yet. */
-  readonly from?: string;
+  readonly from?: string | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
   readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
   /** These four are from the last check, if the member revealed them. */
@@ -59,14 +59,14 @@ export interface TokenStatus {
   /** The last ten refused registrations, oldest first. */
   readonly refusals: readonly StatusRefusal[];
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
-  readonly initial_cluster?: string;
+  readonly initial_cluster?: string | undefined;
   /** The domain for `--discovery-srv`, as in `?domain`. Absent if the token has no name in the DNS. */
-  readonly domain?: string;
+  readonly domain?: string | undefined;
   /** The port in the client SRV records and the start commands. */
   readonly client_port: number;
   readonly created_at: string;
   /** Absent if the token never expires. */
-  readonly expires_at?: string;
+  readonly expires_at?: string | undefined;
   readonly cluster_id?: string | undefined;
   /** Absent until the cluster has reported, like the three fields below. */
   readonly health?: "healthy" | "degraded" | "silent" | undefined;

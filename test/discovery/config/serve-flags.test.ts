@@ -36,6 +36,7 @@ test("without flags, every option has its default", () => {
     dnsNameServerAddresses: [],
     dnsSecondaries: [],
     dnsAllowTransfer: [],
+    ignoredFlags: [],
     logLevel: "info",
     logFormat: "auto",
   });
@@ -189,8 +190,11 @@ test("--rate-limit=0 lifts the shares of networks, and the limits that --storage
   const flags = ["--rate-limit=0", "--storage-limit=2", "--registration-limit=100"];
   expect(readServeOptions(flags, {})).toMatchObject({
     trustsClients: true,
+    ignoredFlags: ["registration-limit"],
     storageBytesMax: 2 * 1024 * 1024,
   });
   const etcd = ["--store=etcd", "--store-endpoints=http://a:2379"];
   expect(readServeOptions(etcd, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storageBytesMax).toBeUndefined();
+  expect(read(["--store-write-limit=5"]).ignoredFlags).toEqual(["store-write-limit"]);
+  expect(describeFlags(SERVE_FLAGS)).not.toMatch(/registration-limit|write-limit/);
 });

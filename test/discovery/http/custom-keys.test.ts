@@ -129,3 +129,10 @@ test("creating custom tokens is rate-limited, and registering is not", async () 
     expect((await put(`${BASE}/a${n}`, `m${n}=http://10.0.0.${n}:2380`, env)).status).toBe(201);
   }
 });
+
+test("the page of a custom token escapes ? and # in its discovery URL", async () => {
+  const { app, put } = await openHarness();
+  await put("/v2/keys/a%3Fb%23c/_config/size", "3");
+  const page = await app.request("http://q.test/v2/keys/a%3Fb%23c", { headers: { Accept: "text/html" } });
+  expect(await page.text()).toContain("<code>http://q.test/v2/keys/a%3Fb%23c</code>");
+});

@@ -10,16 +10,19 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
+import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
-import type { HttpServices } from "#discovery/http/services.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { createV3Service, type V3Service } from "#discovery/v3/service.ts";
+import { v3Methods } from "#discovery/v3/service.ts";
+import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
+import type { Methods } from "#wire/grpc/service.ts";
 
 export interface HarnessOptions {
   readonly access?: AccessOptions;
@@ -35,7 +38,7 @@ export interface HarnessOptions {
   readonly maxSize?: number;
   readonly tokenTtlMs?: number;
   readonly reportTtlMs?: number;
-  readonly domainOf?: HttpServices["domainOf"];
+  readonly domainOf?: (cluster: Cluster) => string | undefined;
   /** Stands in for parts of the service, to see what the HTTP side makes of them. */
   readonly wrap?: (discovery: Discovery) => Discovery;
 }
@@ -47,7 +50,7 @@ export interface Harness {
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
   readonly clients: ClientAddresses;
-  readonly v3: V3Service;
+  readonly grpcMethods: Methods;
   /** Every log line so far. */
   readonly logged: string[];
   /** The service's clock, in milliseconds since 1970. */
@@ -81,21 +84,10 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const polls = new OpenPolls(options.clientLimit ?? 0, () => undefined);
   const rateLimit = new RateLimit(options.rateLimit ?? 0, () => clock.now);
   const metrics = new ServiceMetrics(discovery);
-  const allowCustomTokens = options.allowCustomTokens ?? true;
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
   const access = new Access(options.access ?? {}, logger, new EventLog(logger));
-  const v3 = createV3Service({
-    access,
-    urls,
-    logger,
-    discovery,
-    clients,
-    rateLimit,
-    metrics,
-    allowCustomTokens,
-    polls,
-  });
-  const app = createApp({
+  const services = {
+    options: serveOptionsOf(options),
     access,
     discovery,
     logger,
@@ -104,25 +96,10 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     urls,
     rateLimit,
     polls,
-    waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
-    allowCustomTokens,
-    profile: {
-      public: false,
-      acme: false,
-      contact: options.contact,
-      zones: [],
-      tokenTtlMs: options.tokenTtlMs ?? 7 * 86_400_000,
-      reportTtlMs: options.reportTtlMs,
-    },
-    tokenLimits: {
-      maxSize: options.maxSize ?? 100,
-      allowedDomains: options.allowedDomains ?? [],
-      clientPort: 2379,
-    },
-    recordsOf: () => [],
-    domainOf: options.domainOf,
-    logsRequests: true,
-  });
+  };
+  const { domainOf } = options;
+  const app = createApp({ ...services, dns: domainOf && { addresses: [], recordsOf: () => [], domainOf } });
+  const grpcMethods = v3Methods(services);
   onTestFinished(async () => {
     polls.endAll();
     await service.close();
@@ -134,7 +111,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     discovery,
     polls,
     clients,
-    v3,
+    grpcMethods,
     logged,
     clock,
     async newToken(query = "") {
@@ -148,6 +125,16 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       if (env === undefined && STORE === "etcd") await registry.settled();
       return response;
     },
+  };
+}
+
+function serveOptionsOf({ access, allowedDomains = [], ...others }: HarnessOptions): ServeOptions {
+  const defaults = must(readServeOptions(["--listen-dns=", "--log-level=debug"], {}), () => "asked for help");
+  return {
+    ...defaults,
+    ...others,
+    access: { ...defaults.access, ...access },
+    dnsAllowedDomains: allowedDomains,
   };
 }
 

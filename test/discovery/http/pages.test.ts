@@ -1,11 +1,11 @@
 /** Health, metrics, version, robots, and what becomes of errors. */
-import { expect, test } from "vitest";
-import { createHealthCheck } from "#discovery/http/health.ts";
+import { expect, test, vi } from "vitest";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { byStore } from "#test/support/test-store.ts";
 import { json, openHarness, refusal } from "./harness.ts";
 
@@ -34,19 +34,19 @@ test("/health says OK, or 503 with the reason", async () => {
 
 test("the health check runs at most once a second, and concurrent callers share it", async () => {
   let checks = 0;
-  let now = 1000;
-  const { discovery } = await openHarness();
   const count = (): Promise<void> => {
     checks++;
     return checks === 1 ? Promise.resolve() : diskFull();
   };
-  const check = createHealthCheck(but({ checkWritable: count })(discovery), () => now);
-  expect(await Promise.all([check(), check(), check()])).toEqual([undefined, undefined, undefined]);
-  now += 999;
-  expect(await check()).toBeUndefined();
+  const { app } = await openHarness({ wrap: but({ checkWritable: count }) });
+  const check = async (): Promise<number> => (await app.request("/health")).status;
+  stopClock();
+  expect(await Promise.all([check(), check(), check()])).toEqual([200, 200, 200]);
+  vi.advanceTimersByTime(999);
+  expect(await check()).toBe(200);
   expect(checks).toBe(1);
-  now += 1;
-  expect(await check()).toBe("the disk is full");
+  vi.advanceTimersByTime(1);
+  expect(await check()).toBe(503);
   expect(checks).toBe(2);
 });
 

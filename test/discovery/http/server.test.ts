@@ -370,7 +370,7 @@ test("when one of several listen addresses fails, none is left open", async () =
       clients: harness.clients,
       clientLimit: 0,
       onClientLimit: () => undefined,
-      grpcMethods: harness.v3.methods,
+      grpcMethods: harness.grpcMethods,
       waitTimeoutMs: 1000,
       index: () => 1,
       logger: silentLogger,

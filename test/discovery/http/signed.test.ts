@@ -138,6 +138,7 @@ test("replayed and delayed reports do not roll the member list back, whatever th
   expect((await Promise.all([send(newer), send(newer)])).toSorted((a, b) => a - b)).toEqual([200, 409]);
   expect(await send(report(now, 2))).toBe(409);
   expect(await status()).toMatchObject({ state: "complete", members: [{ name: "m2" }] });
+  expect((await status()).summary).toMatch(/^the cluster last reported 1 of \d members?$/);
   expect(await send(report(now, 1, { generation: 2, clusterId: "c2" }))).toBe(200);
   expect(await send(report(now, 4))).toBe(409);
   expect(await status()).toMatchObject({ cluster_id: "c2", signed: { generation: 2, sequence: 1 } });

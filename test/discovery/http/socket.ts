@@ -36,7 +36,7 @@ export async function openServer(
     clients: harness.clients,
     clientLimit: options.clientLimit ?? 0,
     onClientLimit: () => undefined,
-    grpcMethods: harness.v3.methods,
+    grpcMethods: harness.grpcMethods,
     waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
     index: () => harness.discovery.index,
     logger: createLogger("debug", (line) => harness.logged.push(line)),

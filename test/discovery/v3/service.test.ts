@@ -320,7 +320,7 @@ describe("a v3 watch", () => {
     const third = await watching.next();
     expect(third).toMatchObject({ watchId: 0, header: { revision: 5 } });
     expect(events(face, third)[0]).toMatch(/=m3=.*@5$/);
-    expect(face.v3.watching).toBe(1);
+    expect(face.polls.size).toBe(1);
   });
 
   test("can start now or at a future revision, and cover one key or a token that is created later", async () => {
@@ -361,7 +361,9 @@ describe("a v3 watch", () => {
     expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 3 } });
     watching.send({ cancelRequest: { watchId: 7 } });
     expect(await watching.next()).toMatchObject({ watchId: 7, canceled: true });
-    expect(face.v3.watching).toBe(1);
+    await face.join(2);
+    watching.send({ progressRequest: {} });
+    expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 4 } });
   });
 
   test("over more than one token is cancelled", async () => {

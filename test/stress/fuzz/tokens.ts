@@ -12,6 +12,7 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { Store } from "#discovery/registry/store.ts";
@@ -23,6 +24,7 @@ import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
+import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
@@ -111,12 +113,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
     urls: new PublicUrls(undefined, clients, BASE_URL),
     rateLimit: new RateLimit(0),
     polls: new OpenPolls(0, () => {}),
-    waitTimeoutMs: 1,
-    logsRequests: false,
-    allowCustomTokens: true,
-    profile: { public: false, acme: false, zones: [], tokenTtlMs: 86_400_000, reportTtlMs: undefined },
-    tokenLimits: { clientPort: 2379, maxSize: 100, allowedDomains: [] },
-    recordsOf: () => [],
+    options: { ...must(readServeOptions([], {}), () => "asked for help"), waitTimeoutMs: 1 },
   };
   return { discovery, app: createApp(services), kv: new RegistryKv(services) };
 }

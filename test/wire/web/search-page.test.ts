@@ -23,7 +23,7 @@ function spyOnBuilds() {
 
 test.for([
   ["--discovery-srv", /^reference\/node#:--discovery-srv$/],
-  ["--store-wri", /^reference\/serve#:--store-write-limit$/],
+  ["--storage-li", /^reference\/serve#:--storage-limit$/],
   ["QUORATE_TOKEN_TTL", /^reference\/serve#:--token-ttl$/],
   ["backup", /^cluster\/backup/],
   ["proxies", /^cluster\/proxies/],

@@ -1,14 +1,12 @@
 /** The part of the home page that names the operator, the lifetime of tokens and the stored data. */
 import { html } from "hono/html";
-import type { ServiceProfile } from "#discovery/config/service-profile.ts";
+import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { durationText } from "./time-text.ts";
 
 /** Keep this text true for `Cluster` and `Tombstone` in rules/cluster.ts, and for service/event-log.ts. */
-export function aboutSection(
-  { contact, tokenTtlMs, reportTtlMs, zones }: ServiceProfile,
-  allowsDomains: boolean,
-): Markup {
+export function aboutSection(options: ServeOptions): Markup {
+  const { contact, tokenTtlMs, reportTtlMs, dnsAllowedDomains, listenDns } = options;
   const lifetime = durationText(tokenTtlMs);
   const signed =
     reportTtlMs === undefined
@@ -19,11 +17,11 @@ export function aboutSection(
 <dl class="about">
 ${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${contact}">${contact}</a></dd>`}
 <dt>Lifetime</dt>
-<dd>A token expires ${lifetime} after its creation. A signed token ${signed}.${allowsDomains ? " A token with its own domain does not expire." : ""}</dd>
+<dd>A token expires ${lifetime} after its creation. A signed token ${signed}.${dnsAllowedDomains.length > 0 ? " A token with its own domain does not expire." : ""}</dd>
 <dt>Stored</dt>
 <dd>Each token with its settings, its members&rsquo; names and URLs, its last refused registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
 <dt>Visible to</dt>
-<dd>The operator, and anybody who has the discovery URL.${zones.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
+<dd>The operator, and anybody who has the discovery URL.${listenDns.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
 <dt>After expiry</dt>
 <dd>An expired or deleted token is remembered with its creator&rsquo;s IP address for ${lifetime}. For a deleted signed token, this can last up to a year.</dd>
 <dt>Logs</dt>

@@ -1,6 +1,6 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
 import { html } from "hono/html";
-import type { ServiceProfile } from "#discovery/config/service-profile.ts";
+import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { copyable } from "#wire/web/copyable.ts";
@@ -8,17 +8,6 @@ import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
 import { aboutSection } from "./about-section.ts";
 import { dateText } from "./time-text.ts";
-
-/** The operator's limits and defaults for new tokens, which determine the choices in the form. */
-export interface TokenLimits {
-  readonly maxSize: number;
-  /** Domains that clusters may own, including subdomains. */
-  readonly allowedDomains: readonly string[];
-  /** The client port of a token that does not set one. */
-  readonly clientPort: number;
-  /** Whether the service runs with `--new-key`. */
-  readonly needsKey?: boolean;
-}
 
 export interface RefusedForm {
   readonly input: URLSearchParams;
@@ -49,8 +38,7 @@ const USUAL_SIZE = 3;
 
 /** @param base The service's URL, without a trailing slash. */
 export function homePage(
-  limits: TokenLimits,
-  profile: ServiceProfile,
+  options: ServeOptions,
   base: string,
   root: string,
   refused?: RefusedForm,
@@ -60,10 +48,10 @@ export function homePage(
     title: refused === undefined ? title : "Token not created",
     main: html`<h1>${title}</h1>
 <p class="lead">Create a discovery token and start each member with it. The members find each other and form a cluster.</p>
-${tokenForm(root, limits, refused)}
+${tokenForm(root, options, refused)}
 <section aria-labelledby="shell">
 <h2 id="shell">Or use a shell</h2>
-${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, limits.maxSize)}"`, "Copy the command that creates a token")}
+${copyable(`curl ${options.access.newKeyFile ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, options.maxSize)}"`, "Copy the command that creates a token")}
 <p class="hint">This prints a discovery URL. Open it in a browser to get the start commands.</p>
 <p class="hint">For a cluster that replaces its dead members, create a signed token with <code>quorate new --signed</code>.</p>
 </section>
@@ -72,7 +60,7 @@ ${copyable(`curl ${limits.needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}"${
 <a href="${root}docs/discovery/production"><b>Run in production</b> TLS, DNS and backups</a>
 <a href="${root}docs/troubleshoot/doctor"><b>Troubleshoot</b> When a cluster does not form</a>
 </nav>
-${aboutSection(profile, limits.allowedDomains.length > 0)}`,
+${aboutSection(options)}`,
   };
 }
 
@@ -80,7 +68,7 @@ ${aboutSection(profile, limits.allowedDomains.length > 0)}`,
 export function gonePage(
   tombstone: Tombstone | undefined,
   root: string,
-  limits: TokenLimits,
+  options: ServeOptions,
   isSigned: boolean,
 ): PageContent {
   const title = `Token ${tombstone?.reason ?? "not found"}`;
@@ -98,26 +86,26 @@ export function gonePage(
     title,
     main: html`${verdict("neutral", title, detail)}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
-${tokenForm(root, limits)}`,
+${tokenForm(root, options)}`,
   };
 }
 
-function tokenForm(root: string, limits: TokenLimits, refused?: RefusedForm): Markup {
-  const hasDns = limits.allowedDomains.length > 0;
+function tokenForm(root: string, options: ServeOptions, refused?: RefusedForm): Markup {
+  const hasDns = options.dnsAllowedDomains.length > 0;
   const field = fieldOf(refused);
   const isInline = field === "domain" || field === "member" ? hasDns : field !== undefined;
   return html`<form method="post" action="${root}new" class="card">
 ${refused === undefined || isInline ? "" : banner("bad", "Token not created", sentence(refused.message))}
-${sizeField(limits, refused)}
-${limits.needsKey ? keyField(refused) : ""}
+${sizeField(options, refused)}
+${options.access.newKeyFile ? keyField(refused) : ""}
 ${labelField(refused)}
-${hasDns ? dnsFields(limits, refused) : ""}
-${clientPortField(limits, refused)}
+${hasDns ? dnsFields(options, refused) : ""}
+${clientPortField(options, refused)}
 <button>Create token</button>
 </form>`;
 }
 
-function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): Markup {
+function sizeField({ maxSize }: ServeOptions, refused: RefusedForm | undefined): Markup {
   const given = Number(refused?.input.get("size"));
   const chosen =
     Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
@@ -148,7 +136,10 @@ ${errorOf("label", refused)}
 </details>`;
 }
 
-function dnsFields({ allowedDomains }: TokenLimits, refused: RefusedForm | undefined): Markup {
+function dnsFields(
+  { dnsAllowedDomains: allowedDomains }: ServeOptions,
+  refused: RefusedForm | undefined,
+): Markup {
   const domain = refused?.input.get("domain") ?? "";
   const members = refused?.input.getAll("member").join("\n") ?? "";
   return html`<details class="fields"${domain === "" && members === "" ? "" : html` open`}>
@@ -162,12 +153,12 @@ ${errorOf("member", refused)}
 </details>`;
 }
 
-function clientPortField({ clientPort }: TokenLimits, refused: RefusedForm | undefined): Markup {
+function clientPortField({ dnsClientPort }: ServeOptions, refused: RefusedForm | undefined): Markup {
   const given = refused?.input.get("client-port") ?? "";
   return html`<details class="fields"${given === "" ? "" : html` open`}>
 <summary>Client port (optional)</summary>
 <label>Port <span>Used in the start commands and the client SRV records.</span>
-<input name="client-port" value="${given}" placeholder="${clientPort}" inputmode="numeric"${validityOf("client-port", refused)}></label>
+<input name="client-port" value="${given}" placeholder="${dnsClientPort}" inputmode="numeric"${validityOf("client-port", refused)}></label>
 ${errorOf("client-port", refused)}
 </details>`;
 }

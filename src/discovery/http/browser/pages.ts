@@ -10,11 +10,10 @@ import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { seeOther } from "#wire/web/forms.ts";
-import { type Link, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
+import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
 import { type HttpContext, replaceResponse, requestLane } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
-import type { HealthCheck } from "../health.ts";
 import { discoveryUrlOf, type KeyName } from "../key-path.ts";
 import { parametersOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
@@ -22,7 +21,7 @@ import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
 import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
 import { ownerKeyPage } from "./owner-key-page.ts";
-import { StatusPage } from "./status-page.ts";
+import { statusPage } from "./status-page.ts";
 
 /** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
@@ -40,6 +39,9 @@ const LINKS: readonly Link[] = [
   ["Status", "status"],
 ];
 
+/** Resolves to the reason why registrations cannot be stored, or to undefined if they can. */
+export type HealthCheck = () => Promise<string | undefined>;
+
 /** `key` is undefined if the path cannot refer to a token. */
 export interface KeyLookup {
   readonly key: KeyName | undefined;
@@ -51,11 +53,11 @@ export class BrowserPages {
   readonly #streams: EventStreams;
   readonly #documentation = new Documentation(LINKS, "/");
   readonly #health: HealthCheck;
-  readonly #status: StatusPage;
+  readonly #statusPage: ReturnType<typeof statusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
     this.#health = health;
-    this.#status = new StatusPage(services.discovery);
+    this.#statusPage = statusPage(services.discovery);
     this.#services = services;
     this.#streams = new EventStreams({
       streamsMax: STREAMS_MAX,
@@ -67,18 +69,13 @@ export class BrowserPages {
   }
 
   async home(c: HttpContext, status = 200, refused?: RefusedForm): Promise<Response> {
-    const { tokenLimits, profile, urls } = this.#services;
-    const root = rootOf(c.req.url);
-    const content = withHealth(
-      homePage(tokenLimits, profile, urls.baseOf(c), root, refused),
-      await this.#health(),
-    );
-    return pageResponse({ links: LINKS, ...content, root, status });
+    const { options, urls } = this.#services;
+    const content = homePage(options, urls.baseOf(c), rootOf(c.req.url), refused);
+    return page(c, withHealth(content, await this.#health()), { status });
   }
 
   async status(c: HttpContext): Promise<Response> {
-    const content = await this.#status.render(await this.#health());
-    return pageResponse({ links: LINKS, here: "status", ...content, root: rootOf(c.req.url) });
+    return page(c, await this.#statusPage(await this.#health()), { here: "status" });
   }
 
   documentation(c: HttpContext): Promise<Response> {
@@ -101,23 +98,20 @@ export class BrowserPages {
     }
     // The redirect is relative, because the browser may use a different address than the members.
     const token = text.slice(text.lastIndexOf("/") + 1);
-    const [ownerKey, root] = [response.headers.get(OWNER_KEY_HEADER), rootOf(c.req.url)];
-    if (ownerKey !== null)
-      return pageResponse({ links: LINKS, ...ownerKeyPage(root + token, ownerKey), root });
-    return seeOther(token);
+    const ownerKey = response.headers.get(OWNER_KEY_HEADER);
+    return ownerKey === null ? seeOther(token) : page(c, ownerKeyPage(rootOf(c.req.url) + token, ownerKey));
   }
 
   /** Serves a cluster's page, or the reason why its token is missing. */
   async cluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
-    const { urls } = this.#services;
     const root = rootOf(c.req.url);
     if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
-      return pageResponse({ links: LINKS, ...notFoundPage(root), root, status: 404 });
+      return page(c, notFoundPage(root), { status: 404 });
     const failure = await this.#health();
     const isLive = lookup.found.type === "live";
     if (isLive) await requestLane(c).nextTurn();
-    const page = { links: LINKS, ...withHealth(this.#render(urls.baseOf(c), root, lookup), failure), root };
-    return pageResponse(isLive ? { ...page, live: "open" } : { ...page, status: 404 });
+    const content = withHealth(this.#render(this.#services.urls.baseOf(c), root, lookup), failure);
+    return page(c, content, isLive ? { live: "open" } : { status: 404 });
   }
 
   /** Streams the live updates of a cluster's page. */
@@ -147,40 +141,31 @@ export class BrowserPages {
 
   refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {
     const status = statusOf(reason);
-    return pageResponse({
-      links: LINKS,
-      ...errorPage(status, message, rootOf(c.req.url)),
-      root: rootOf(c.req.url),
-      status,
-      headers,
-    });
+    return page(c, errorPage(status, message, rootOf(c.req.url)), { status, headers });
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { access, tokenLimits, recordsOf, domainOf, dnsAddress } = this.#services;
-    if (key === undefined || found.type !== "live") {
-      return gonePage(
-        found.type === "gone" ? found.tombstone : undefined,
-        root,
-        tokenLimits,
-        key?.kind === "signed",
-      );
-    }
+    const { options, dns } = this.#services;
+    if (found.type !== "live") return gonePage(found.tombstone, root, options, key?.kind === "signed");
     const { cluster } = found;
     return clusterPage({
       cluster,
       base,
       root,
       discoveryUrl: discoveryUrlOf(cluster, base),
-      isProtected: access.requiresOwnerKey || cluster.ownerKeyHash !== undefined,
-      defaultClientPort: tokenLimits.clientPort,
-      records: recordsOf(cluster),
-      domain: domainOf?.(cluster),
-      dnsAddress,
-      needsKey: tokenLimits.needsKey,
+      isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
+      defaultClientPort: options.dnsClientPort,
+      records: dns?.recordsOf(cluster) ?? [],
+      domain: dns?.domainOf(cluster),
+      dnsAddress: dns?.addresses[0],
+      needsKey: options.access.newKeyFile !== undefined,
       now: Date.now(),
     });
   }
+}
+
+function page(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
+  return pageResponse({ links: LINKS, ...content, root: rootOf(c.req.url), ...more });
 }
 
 /** Puts a banner above the content if the registry cannot be written. @param failure The health check's result. */

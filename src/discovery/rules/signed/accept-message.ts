@@ -112,7 +112,7 @@ function create(
     checkWindow(message, moment);
   }
   const { token, size, label, domain, clientPort, srvName } = message;
-  const settings = { size, label, clientPort, srvName, ...(domain !== undefined && { domain }) };
+  const settings = { size, label, clientPort, srvName, domain };
   const cluster: Live = {
     ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
     kind: "signed",
