@@ -2,16 +2,16 @@
  * `npm run bench`: measures quorate and the installed competitors in one run. docs/internals/benchmarks.md explains the report.
  */
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { chartOf } from "./chart.ts";
-import { describeMachine, formatMachine, type Machine } from "./machine.ts";
+import { describeMachine, formatMachine } from "./machine.ts";
 import { findProgram, outputOf, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
 import { progress, type Run } from "./run.ts";
+import { saveOverview, saveSubject } from "./save.ts";
 import { measureBoot } from "./subjects/boot.ts";
 import { measureDns } from "./subjects/dns.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
@@ -84,7 +84,7 @@ const FLAGS = {
     pin: boolean("Servers on core 1, load on core 0, where there are two cores and taskset", true),
     data: text("Folder for everything the servers write; emptied at the end", ".cache/bench", "DIR"),
     out: text(
-      "Folder for each subject's figures as JSON and its chart as SVG",
+      "Folder for each subject's figures as JSON and its chart as SVG; docs/images updates the documentation",
       ".cache/bench-results",
       "DIR",
     ),
@@ -132,7 +132,14 @@ async function main(argv: readonly string[]): Promise<number> {
     try {
       const report = await measure(own);
       reports.push(report);
-      save(join(values.out, name.replace("/", "-")), heading, report, own, machine);
+      const { seconds, rounds } = run;
+      saveSubject(values.out, name, heading, {
+        machine,
+        pinned: own.processes.pinned,
+        seconds,
+        rounds,
+        ...report,
+      });
     } catch (error) {
       if (!(error instanceof EnvironmentError)) throw error;
       failed = true;
@@ -140,6 +147,7 @@ async function main(argv: readonly string[]): Promise<number> {
     }
     await own.processes.stopAll();
   }
+  saveOverview(values.out);
   const report = {
     comparisons: reports.flatMap(({ comparisons }) => comparisons),
     tables: reports.flatMap(({ tables = [] }) => tables),
@@ -148,7 +156,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const conditions = [
     `load     ${wrkVersion()}, ${dnsperfVersion()}, ${h2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
-      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0"
+      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload uses all cores"
       : "cores    not pinned: servers and load share all cores",
   ];
   process.stdout.write(
@@ -164,19 +172,6 @@ async function main(argv: readonly string[]): Promise<number> {
     ].join("\n"),
   );
   return failed ? 1 : 0;
-}
-
-/** Each subject has its own files, so a run with `--only` leaves the others' results in place. */
-function save(path: string, heading: string, report: Report, run: Run, machine: Machine): void {
-  const { seconds, rounds } = run;
-  const { pinned } = run.processes;
-  mkdirSync(dirname(path), { recursive: true });
-  const figures = { machine, pinned, seconds, rounds, ...report };
-  writeFileSync(`${path}.json`, `${JSON.stringify(figures, undefined, 2)}\n`);
-  if (!report.comparisons.some(({ lines }) => lines.length > 1)) return;
-  const cores = pinned ? "servers on one core" : `${machine.cores} shared cores`;
-  const conditions = `${machine.date.slice(0, 10)}, ${machine.cpu}, ${cores}, Node ${machine.node}`;
-  writeFileSync(`${path}.svg`, chartOf(heading, conditions, report.comparisons));
 }
 
 function wrkVersion(): string {

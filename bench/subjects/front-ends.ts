@@ -6,7 +6,7 @@ import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { inParallel } from "../keep-alive-client.ts";
 import { cpuSeconds } from "../processes.ts";
-import { formatNumber, type Report, type Table, verdict } from "../report.ts";
+import { type Report, type Table } from "../report.ts";
 import { alternate, medianOf, quantileOf, sampleOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
 import { startEtcd } from "../servers/etcd.ts";
@@ -43,26 +43,26 @@ interface Throughput {
   readonly etcdMicros: number;
 }
 
+type Results = Required<Omit<Report, "missing">>;
+
 type Load = (run: Run, contender: Contender) => Promise<Throughput>;
 
 export function measureNewOverEtcd(run: Run): Promise<Report> {
-  return withContenders(run, "new", async (contenders) => [
-    await compareThroughput(run, "/new", contenders, createTokens),
-  ]);
+  return withContenders(run, "new", (contenders) => compareThroughput(run, "/new", contenders, createTokens));
 }
 
 export function measureWakeOverEtcd(run: Run): Promise<Report> {
-  return withContenders(run, "wake", async (contenders) => [
-    await compareThroughput(run, "registrations", contenders, fillClusters),
-    await compareLatency(run, contenders),
-  ]);
+  return withContenders(run, "wake", async (contenders) => {
+    const { comparisons, tables } = await compareThroughput(run, "registrations", contenders, fillClusters);
+    return { comparisons, tables: [...tables, await compareLatency(run, contenders)] };
+  });
 }
 
 /** @param measure Gets etcd-discovery as the first contender. */
 async function withContenders(
   run: Run,
   subject: string,
-  measure: (contenders: readonly Contender[]) => Promise<Table[]>,
+  measure: (contenders: readonly Contender[]) => Promise<Results>,
 ): Promise<Report> {
   const reason = etcdDiscoveryMissing();
   if (reason !== undefined) return { comparisons: [], missing: [`${subject}/etcd against ${reason}`] };
@@ -83,7 +83,7 @@ async function withContenders(
       etcdPid: etcd.pid,
     });
   }
-  return { comparisons: [], tables: await measure(contenders), missing: [] };
+  return { ...(await measure(contenders)), missing: [] };
 }
 
 async function compareThroughput(
@@ -91,7 +91,7 @@ async function compareThroughput(
   what: keyof typeof AIMS,
   contenders: readonly Contender[],
   load: Load,
-): Promise<Table> {
+): Promise<Results> {
   // Every front end must compile its own hot code, so a larger group needs a longer warm-up.
   for (const contender of contenders)
     await load({ ...run, seconds: run.seconds * contender.urls.length }, contender);
@@ -100,22 +100,25 @@ async function compareThroughput(
     progress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
     return measured;
   });
-  const peerRate = sampleOf(rounds[0] ?? []).median;
-  const rows = contenders.map(({ name }, at) => {
-    const own = rounds[at] ?? [];
-    const { median, low, high, p99Ms } = sampleOf(own);
-    return {
-      server: name,
-      "per second": median,
-      rounds: `${formatNumber(low)}..${formatNumber(high)}`,
-      "p99, ms": p99Ms ?? Number.NaN,
-      "front ends, µs CPU": medianOf(own.map(({ frontMicros }) => frontMicros)),
-      "etcd, µs CPU": medianOf(own.map(({ etcdMicros }) => etcdMicros)),
-      ratio: median / peerRate,
-      "": at === 0 ? "" : verdict(median / peerRate, AIMS[what]),
-    };
-  });
-  return { title: `${what} over the same etcd, ${CONNECTIONS} connections`, rows };
+  const [peer, ...groups] = contenders.map(({ name }, at) => ({
+    server: name,
+    sample: sampleOf(rounds[at] ?? []),
+  }));
+  const comparisons = groups.map(({ server, sample }) => ({
+    title: `${what}, ${CONNECTIONS} connections, ${server.replace("quorate, ", "")}`,
+    unit: "/s",
+    better: "more" as const,
+    lines: [
+      { server, sample },
+      { ...must(peer, () => "etcd-discovery is the first contender"), aim: AIMS[what] },
+    ],
+  }));
+  const rows = contenders.map(({ name }, at) => ({
+    server: name,
+    "front ends, µs": medianOf((rounds[at] ?? []).map(({ frontMicros }) => frontMicros)),
+    "etcd, µs": medianOf((rounds[at] ?? []).map(({ etcdMicros }) => etcdMicros)),
+  }));
+  return { comparisons, tables: [{ title: `${what} over the same etcd: CPU time per request`, rows }] };
 }
 
 /** Starts counting CPU time. The returned function divides it by the requests since then. */
