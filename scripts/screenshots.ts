@@ -22,7 +22,6 @@ const DOCS_FOLDER = join(import.meta.dirname, "../docs/images");
 /** The pictures that the documentation uses, each with the last element that it shows. */
 const IN_DOCS: Readonly<Record<string, string>> = {
   "service-forming": "#members",
-  "service-complete": "#members",
   "node-status": "#load",
 };
 const SCREENS = { desktop: { width: 920, height: 500 }, phone: { width: 375, height: 667 } };

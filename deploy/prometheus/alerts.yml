@@ -1,4 +1,4 @@
-# Alerts that need immediate action, and warnings that can wait. `quorate docs cluster/monitor` says what to do about each.
+# Alerts that need immediate action, and warnings that can wait. `quorate docs reference/metrics alerts` says what to do about each.
 groups:
   - name: etcd
     rules:

@@ -13,7 +13,7 @@ export async function ctlPage(): Promise<string[]> {
     "# quorate ctl",
     sentence(ROOT.summary),
     codeBlock("quorate ctl COMMAND [FLAGS]"),
-    "The commands use the v3 API. See also the [introduction](../develop/ctl.md).",
+    "The commands use the v3 API. See also the [introduction](../develop/clients.md#quorate-ctl).",
     "Examples:",
     codeBlock(examplesOf("quorate ctl", ROOT).join("\n")),
     GLOBAL_FLAGS_INTRODUCTION,

@@ -7,6 +7,7 @@ import { linesMatching, ROOT, read, tracked } from "./support/files.ts";
 
 const INDEX = "docs/README.md";
 const SENTENCE_WORDS_MAX = 35;
+const GUIDE_WORDS_MAX = 20_000;
 
 const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
 const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
@@ -30,6 +31,18 @@ function longSentences(markdown: string): string[] {
 test("the index lists every page once", () => {
   const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
   expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
+});
+
+test("the index begins with the discovery service", () => {
+  expect(/^## .*/m.exec(read(INDEX))?.[0]).toBe("## Discovery service");
+});
+
+// Where this fails: remove a topic or a repetition. Do not compress sentences.
+test(`the guides have at most ${GUIDE_WORDS_MAX} words, as wc -w counts them`, () => {
+  const guides = pages.filter((file) => !/^docs\/(?:reference|internals)\//.test(file));
+  expect(guides.flatMap((file) => read(file).match(/\S+/g) ?? []).length).toBeLessThanOrEqual(
+    GUIDE_WORDS_MAX,
+  );
 });
 
 test(`no sentence in the user docs has more than ${SENTENCE_WORDS_MAX} words`, () => {

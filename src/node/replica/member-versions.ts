@@ -65,7 +65,7 @@ export class MemberVersions {
     this.#settings.logger.warn(
       () =>
         "the v2 keys are read-only next to version 3.6 or later, and a snapshot from such an etcd deletes them; " +
-        "return all members to 3.5, and move or delete the keys first (see `quorate docs cluster/versions the-v2-api`)",
+        "return all members to 3.5, and move or delete the keys first (see `quorate docs cluster/upgrade the-v2-api`)",
     );
   }
 }

@@ -27,8 +27,7 @@ export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: 
 
 /** Splits one of quorate's own messages, which has its advice after the last semicolon. */
 export function errorFrom(code: string, message: string): Finding {
-  const [, what = message, fix = "see `quorate docs troubleshoot/errors`"] =
-    /^(.*); (.*)$/s.exec(message) ?? [];
+  const [, what = message, fix = "see `quorate docs reference/errors`"] = /^(.*); (.*)$/s.exec(message) ?? [];
   return error(code, what, fix);
 }
 

@@ -22,7 +22,7 @@ test("no page is printed with a test's comment or a relative link", async () => 
 test.each([
   ["lost-quorum", undefined, "did you mean cluster/lost-quorum?"],
   ["../package", undefined, "`quorate docs` lists the pages"],
-  ["cluster/members", "add", "add-a-member, "],
+  ["cluster/members", "add", ", add-a-member"],
 ])("the unknown page or section %s %s is rejected with a way out", async (page, section, hint) => {
   await expect(pageText(page, section)).rejects.toThrow(hint);
 });

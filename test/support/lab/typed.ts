@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../../..");
 /** This page needs a terminal, so `up.test.ts` types it. */
-export const TERMINAL_PAGE = "docs/get-started/local-cluster.md";
+export const TERMINAL_PAGE = "docs/develop/local-cluster.md";
 const CLUSTER_PAGE = "docs/cluster/start.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** Sessions that need more than a shell name their site. The tests of that site type them. */
@@ -33,12 +33,10 @@ function commandsOf(block: string): Typed[] {
 /** Turns commands for infra1 into those for infra2 and infra3. A line with `--initial-cluster` stays as it is. */
 function repeatForOtherMembers(block: string | undefined): Typed[] {
   if (block === undefined) throw new Error("<!-- test: repeat --> must follow a console block");
-  const page = read(CLUSTER_PAGE);
-  const idOf = (n: number): string => new RegExp(`^\\w+(?=, started, infra${n},)`, "m").exec(page)?.[0] ?? "";
   return [2, 3].flatMap((n) =>
     commandsOf(
       block.replaceAll(/^(?!.*--initial-cluster ).+/gm, (line) =>
-        line.replaceAll("infra1", `infra${n}`).replaceAll(":123", `:${n}23`).replaceAll(idOf(1), idOf(n)),
+        line.replaceAll("infra1", `infra${n}`).replaceAll(":123", `:${n}23`),
       ),
     ),
   );

@@ -18,6 +18,13 @@ import { typedIn } from "./typed.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
 const FAILED = "the command failed with exit code";
+/** A write that fails with such an error may still have been applied. */
+const UNCERTAIN = /deadline exceeded|timed out|leader changed/i;
+/** Such a write is refused with one of these messages when it is repeated. */
+const ALREADY_APPLIED =
+  /already exists|member not found|is not a member|only promote a learner member$|has been compacted|job in progress/im;
+/** A failed assignment can print nothing, like one that succeeds. */
+const ASSIGNMENT = /^\w+=\$\(.*\)$/;
 
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
 const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd ?? "quorate node";
@@ -89,15 +96,21 @@ async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Su
   // Some programs, such as vitest, colour their output even without a terminal.
   const run = async (command: string) => stripVTControlCharacters(await shell.run(command));
   for (const { command, expected } of typedIn(markdown)) {
-    const typed = print.command(command).replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &");
+    const typed = print
+      .command(command)
+      .replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &")
+      .replace(ASSIGNMENT, (assignment) => `${assignment} || echo ${FAILED} $?`);
     // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
     const deadline = Date.now() + RETRY_MS;
     const first = await run(typed);
-    let last = first;
-    // The pauses grow, because most commands start a program.
-    for (let attempt = 1; !matches(last, expected) && Date.now() < deadline; attempt++)
+    let [last, isUncertain] = [first, false];
+    for (let attempt = 1; !matches(last, expected); attempt++) {
+      isUncertain ||= UNCERTAIN.test(last);
+      if (isUncertain && ALREADY_APPLIED.test(last)) break;
+      if (Date.now() >= deadline) return { typed, expected, first, last };
+      // The pauses grow, because most commands start a program.
       last = await run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
-    if (!matches(last, expected)) return { typed, expected, first, last };
+    }
   }
   return undefined;
 }

@@ -61,7 +61,7 @@ test("every documentation page is reachable, and every link, anchor and picture 
 test.for([
   ["the index", ""],
   ["a guide", "discovery/tokens"],
-  ["a guide with a picture and tables", "get-started/how-it-works"],
+  ["a guide with a picture and tables", "discovery/how-it-works"],
   ["a command's reference", "reference/serve"],
   ["a search with results", "search?q=token"],
   ["a search without results", "search?q=xyzzyxyzzy"],

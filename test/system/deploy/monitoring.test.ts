@@ -97,15 +97,15 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
 });
 
-test("the alerts fire in their test cases, and match the list in docs/cluster/monitor.md", async (context) => {
+test("the alerts fire in their test cases, and match the list in docs/reference/metrics.md", async (context) => {
   const [lab, promtool] = openLab(context, findProgram("promtool"));
   const rules = deployed(lab, "prometheus/alerts.yml");
   const cases = deployed(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });
   expect(await lab.ok(promtool, ["test", "rules", cases])).toContain("SUCCESS");
 
   const text = readFileSync(rules, "utf8");
-  const guide = readFileSync(join(DEPLOY, "../docs/cluster/monitor.md"), "utf8");
-  const [, table = ""] = /^## Alerts$([^]*?)^## /m.exec(guide) ?? [];
+  const guide = readFileSync(join(DEPLOY, "../docs/reference/metrics.md"), "utf8");
+  const [, table = ""] = /^## Alerts$([^]*)/m.exec(guide) ?? [];
   const told = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
   expect(told.length).toBeGreaterThan(5);
   expect(told).toEqual([...text.matchAll(/- alert: (\w+)/g)].map(([, name]) => name));

@@ -16,6 +16,9 @@ const README = readFileSync(join(ROOT, "README.md"), "utf8");
 /** A block of commands, and the block of output that follows it. */
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
 
+/** No command is retried, so each must outlast a stall of the machine. */
+const PATIENT_CLIENTS = { ETCDCTL_DIAL_TIMEOUT: "60s", ETCDCTL_COMMAND_TIMEOUT: "60s" };
+
 /** The PATH without the Node that npm scripts use, and without quorate. */
 const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
   .split(delimiter)
@@ -51,7 +54,7 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
     "npm start",
   );
 
-  const shell = new Shell(lab, HERE, env);
+  const shell = new Shell(lab, HERE, { ...env, ...PATIENT_CLIENTS });
   await shell.run(`cd '${clone}'`);
   for (const { commands, output } of steps)
     expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);

@@ -26,10 +26,10 @@ test.for([
   ["--storage-li", /^reference\/serve#:--storage-limit$/],
   ["QUORATE_TOKEN_TTL", /^reference\/serve#:--token-ttl$/],
   ["backup", /^cluster\/backup/],
-  ["proxies", /^cluster\/proxies/],
+  ["proxies", /#why-extra-machines-become-proxies$/],
   ["kuberntes", /kubernetes/],
   ["how do I add a member?", /^cluster\/members#add-a-member$/],
-  ["what is a front end", /^get-started\/how-it-works#:front-end$/],
+  ["what is a front end", /^discovery\/how-it-works#:front-end$/],
   ["listen tcp 127.0.0.1:2380: bind: address already in use", /#bind-address-already-in-use$/],
   [
     '{"level":"warn","ts":"2026-12-26T03:12:44.120Z","caller":"rafthttp/http.go:413","msg":"request cluster ID mismatch"}',

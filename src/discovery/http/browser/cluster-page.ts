@@ -285,7 +285,7 @@ function troubleOf({ cluster, base, discoveryUrl, root }: ClusterView): Markup {
 ${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
 ${copyable(`${quorateCommand(isLocalService({ base }))} doctor ${cluster.signed ? '"$JOIN_URL"' : shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
-<p>If the member logged an error, look it up in <a href="${root}docs/troubleshoot/errors">Error messages</a>.</p>`;
+<p>If the member logged an error, look it up in <a href="${root}docs/reference/errors">Error messages</a>.</p>`;
 }
 
 function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup | undefined {
