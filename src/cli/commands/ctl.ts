@@ -1,33 +1,35 @@
 /** `quorate ctl`: the operator's commands, which live in `src/tools/ctl`. */
-import { type FlagTable, withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
+import { withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
 import { type CommandEntry, type CommandGroup, examplesOf } from "#tools/ctl/command.ts";
 import { ROOT } from "#tools/ctl/commands.ts";
 import { runCtl } from "#tools/ctl/ctl.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import type { Command } from "../support/command.ts";
-import type { Manual } from "../support/manual.ts";
+import { type Command, printHelp } from "../support/command.ts";
+import { helpText, type Manual } from "../support/manual.ts";
 
 const GLOBAL = { "Global flags": withVariablePrefix("ETCDCTL_", GLOBAL_FLAGS) };
 
 export const ctl: Command = {
-  ...manualOf("quorate ctl", ROOT),
-  run: async (argv) => runCtl(argv, process.env),
+  ...(await manualOf("quorate ctl", ROOT)),
+  run: (argv) =>
+    runCtl(argv, process.env, async (name, entry) => printHelp(helpText(await manualOf(name, entry)))),
 };
 
-function manualOf(name: string, entry: CommandEntry | CommandGroup, own: FlagTable = {}): Manual {
-  const flags = Object.fromEntries(
-    Object.entries(own).map(([flag, value]) => [flag, withoutVariable(value)]),
-  );
-  const manual = {
-    help: `${name}: ${entry.summary}`,
-    examples: examplesOf(name, entry),
-    flags: { Flags: flags, ...GLOBAL },
+async function manualOf(name: string, entry: CommandEntry | CommandGroup): Promise<Manual> {
+  const [title, examples] = [`${name}: ${entry.summary}`, examplesOf(name, entry)];
+  if ("commands" in entry) {
+    const subcommands = Object.entries(entry.commands).map(
+      ([word, child]) =>
+        [word, { summary: child.summary, load: () => manualOf(`${name} ${word}`, child) }] as const,
+    );
+    const help = `${title}\n\nUsage: ${name} COMMAND [FLAGS]`;
+    return { help, examples, flags: GLOBAL, subcommands: Object.fromEntries(subcommands) };
+  }
+  const { usage, more = "", flags } = await entry.load();
+  const own = Object.entries(flags).map(([flag, value]) => [flag, withoutVariable(value)] as const);
+  return {
+    help: `${title}\n\nUsage: ${name.replace(/\S+$/, "")}${usage}\n\n${more.replaceAll("\n  ", "\n")}`,
+    examples,
+    flags: own.length === 0 ? GLOBAL : { Flags: Object.fromEntries(own), ...GLOBAL },
   };
-  if (!("commands" in entry)) return manual;
-  const subcommands = Object.entries(entry.commands).map(([word, child]) => {
-    const load = async (): Promise<Manual> =>
-      manualOf(`${name} ${word}`, child, "load" in child ? (await child.load()).flags : {});
-    return [word, { summary: child.summary, load }] as const;
-  });
-  return { ...manual, subcommands: Object.fromEntries(subcommands) };
 }

@@ -239,7 +239,7 @@ export function describeFlags(groups: FlagGroups, prefix = QUORATE_PREFIX, shows
         ...variablesOf(name, flag, prefix).slice(0, 1),
       ];
       const sentence = remarks.length === 0 ? help : `${help} (${remarks.join("; ")})`;
-      lines.push(`  --${name} ${placeholder}`.trimEnd());
+      lines.push(`  ${flag.short === undefined ? "" : `-${flag.short}, `}--${name} ${placeholder}`.trimEnd());
       lines.push(...wrap(sentence, HELP_WIDTH - 8).map((part) => `        ${part}`));
     }
   }

@@ -16,7 +16,7 @@ export interface Command<F extends FlagTable = FlagTable> {
     flags: FlagValues<F>,
     /** The arguments after `--`, or undefined if there is no `--`. */
     afterDashes: readonly string[] | undefined,
-  ) => Promise<void>;
+  ) => Promise<unknown> | void;
 }
 
 /** Defines a command and infers the types of its flags, if it has any. */

@@ -53,11 +53,9 @@ export function readCompare(line: string): Compare {
   if (result === undefined) throw malformed(line, `${quoted(operator)} is not one of =, !=, <, >`);
   const compared = target(valueText);
   if (compared !== undefined) return newCompare({ ...compared, result, key: rawOfText(keyText) });
-  throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`, {
-    hint: `${text} is not a number`,
-  });
+  throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`, `${text} is not a number`);
 }
 
 function malformed(what: string, hint: string): Failure {
-  return new Failure(ExitCode.invalidInput, `malformed comparison: ${what}`, { hint });
+  return new Failure(ExitCode.invalidInput, `malformed comparison: ${what}`, hint);
 }

@@ -10,7 +10,9 @@ export const CONSISTENCY = withChoices(
 /** @throws Failure */
 export function isSerializable(consistency: string): boolean {
   if (consistency === "l" || consistency === "s") return consistency === "s";
-  throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, {
-    hint: "use l (linearizable) or s (serializable)",
-  });
+  throw new Failure(
+    ExitCode.badFeature,
+    `unknown consistency flag "${consistency}"`,
+    "use l (linearizable) or s (serializable)",
+  );
 }

@@ -1,4 +1,7 @@
-/** The errors that end a command, and etcdctl's exit codes, which scripts rely on. */
+/** The error that ends a command, and etcdctl's exit codes, which scripts rely on. */
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { goErrorText } from "#wire/proto/go-error-text.ts";
+import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Source: etcd `pkg/cobrautl/error.go`. */
 export const ExitCode = {
@@ -11,24 +14,18 @@ export const ExitCode = {
   interrupted: 5,
   badArguments: 128,
 } as const;
-export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
-
-export interface Advice {
-  /** The next step for the user. */
-  readonly hint?: string | undefined;
-}
 
 /**
  * Ends the command with `Error: MESSAGE` and the hint on standard error. The message is etcdctl's if it has one. It is
- * empty if the command has already printed the error.
+ * empty if the command has already printed the error. Without a hint, a failed call in `cause` supplies one.
  */
 export class Failure extends Error {
   readonly exitCode: number;
   readonly hint: string | undefined;
 
-  constructor(exitCode: number, message: string, { hint }: Advice = {}) {
-    super(message);
-    this.name = "Failure";
+  constructor(exitCode: number, message: string, hint?: string, cause?: unknown) {
+    super(message, { cause });
+    this.name = new.target.name;
     this.exitCode = exitCode;
     this.hint = hint;
   }
@@ -36,7 +33,7 @@ export class Failure extends Error {
 
 /** @throws Failure with exit code 128. */
 export function refuse(message: string, hint?: string): never {
-  throw new Failure(ExitCode.badArguments, message, { hint });
+  throw new Failure(ExitCode.badArguments, message, hint);
 }
 
 /** Returns the command's single argument. @throws Failure with exit code 128. */
@@ -45,29 +42,27 @@ export function singleArgument(args: readonly string[], message: string, hint?: 
   return first === undefined || args.length > 1 ? refuse(message, hint) : first;
 }
 
-/** The way a command reports a failed call. */
-export interface FailureStyle {
-  readonly exitCode: number;
-  /** Wraps the error's text, which is printed unchanged by default. */
-  readonly message?: (why: string) => string;
+/** Returns a handler for `catch` that throws a Failure. @param wrap Puts the error's text into a sentence. */
+export function failWith(exitCode: number, wrap = (why: string) => why): (error: unknown) => never {
+  return (error) => {
+    throw error instanceof Failure ? error : new Failure(exitCode, wrap(textOf(error)), undefined, error);
+  };
 }
 
-/** Wraps the error of a failed call, which becomes its `cause`. */
-export class CallFailure extends Error {
-  readonly style: FailureStyle;
-
-  constructor(style: FailureStyle, cause: unknown) {
-    super("a call has failed", { cause });
-    this.name = "CallFailure";
-    this.style = style;
-  }
+/** Returns etcdctl's message for a failed call, or for a problem such as a full disk. Throws any other error again. */
+export function textOf(error: unknown): string {
+  if (error instanceof RpcError) return isKnownToGo(error) ? error.message : goErrorText(error);
+  if ([Failure, EnvironmentError, RefusedError].some((kind) => error instanceof kind))
+    return messageOf(error);
+  if (!(error instanceof Error && "syscall" in error)) throw error;
+  // Node writes `ENOENT: no such file or directory, open 'x.db'`, and Go `open x.db: no such file or directory`.
+  return error.message.replace(/^E[A-Z]+: (.*), (\w+) '(.*)'$/s, "$2 $3: $1");
 }
 
-/** @throws CallFailure */
-export async function failingWith<T>(style: FailureStyle, call: Promise<T>): Promise<T> {
-  try {
-    return await call;
-  } catch (error) {
-    throw new CallFailure(style, error);
-  }
+/** Go's client recognizes etcd's errors by their text, and prints other errors with their code. */
+function isKnownToGo({ message }: RpcError): boolean {
+  if (/^context (?:canceled|deadline exceeded)$/.test(message)) return true;
+  return (
+    message.startsWith("etcdserver: ") && Object.values(RPC_ERRORS).some((each) => each.message === message)
+  );
 }

@@ -1,35 +1,13 @@
-/** Describes a failed call in etcdctl's wording and suggests a fix. */
+/** Suggests a fix for a failed call. */
 
 import { grpcTarget } from "#wire/client/grpc-target.ts";
-import { goErrorText } from "#wire/proto/go-error-text.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { usesTls } from "./connection/connect.ts";
-import { openTls } from "./connection/tls.ts";
-import { CallFailure } from "./exit.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Session } from "./session.ts";
 
-const TEXTS: ReadonlySet<string> = new Set(
-  Object.values(RPC_ERRORS)
-    .map(({ message }) => message)
-    .filter((message) => message.startsWith("etcdserver: ")),
-);
-const CONTEXT = /^context (?:canceled|deadline exceeded)$/;
 const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
 /** The failures that a server other than a member can cause. */
 const WRONG_SERVER =
   /code = Unimplemented |unexpected HTTP status|this is a discovery service|^Unable to fetch the alarm/;
-
-/** Returns etcdctl's message for a failed call. Rethrows any other error. */
-export function textOf(error: unknown): string {
-  const failure = error instanceof CallFailure ? error.cause : error;
-  if (failure instanceof RpcError) return goText(failure);
-  throw error;
-}
-
-/** Go's client recognizes etcd's errors by their text, and prints other errors with their code. */
-function goText(error: RpcError): string {
-  return TEXTS.has(error.message) || CONTEXT.test(error.message) ? error.message : goErrorText(error);
-}
 
 /** A timeout looks the same for a slow disk, a partition and lost members, so this names only checks. */
 const NO_MAJORITY =
@@ -79,9 +57,15 @@ export async function hintFor(
     if (RPC_ERRORS[name as keyof typeof RPC_ERRORS].message === text) return hint;
   const otherwise = NO_ANSWER.test(text) ? NO_MAJORITY : undefined;
   if (otherwise === undefined && !WRONG_SERVER.test(text)) return undefined;
-  const { diagnoseAll } = await import("./connection/diagnose.ts");
-  const cluster = await session.cluster();
-  const urls = (endpoints ?? cluster.endpoints).map((each) => grpcTarget(each, usesTls(cluster)).text);
-  const { environment } = session;
-  return (await diagnoseAll(urls, { tls: await openTls(cluster), environment }, otherwise)) || undefined;
+  const { diagnose } = await import("./connection/diagnose.ts");
+  const { endpoints: all, isSecure, tls } = await session.clientOptions();
+  const hints = (endpoints ?? all).map(
+    async (each) => (await diagnose(grpcTarget(each, isSecure).text, tls, session.environment)) ?? otherwise,
+  );
+  return joinHints(await Promise.all(hints));
+}
+
+/** Puts each distinct hint on its own line. The result is empty if there are no hints. */
+export function joinHints(hints: readonly (string | undefined)[]): string {
+  return [...new Set(hints.filter(Boolean))].join("\nhint: ");
 }

@@ -12,7 +12,7 @@ import {
 } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
-import { OUTPUT_VERSIONS } from "./printers/output-style.ts";
+import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 /** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
 export const GLOBAL_FLAGS = {
@@ -27,10 +27,7 @@ export const GLOBAL_FLAGS = {
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
   "write-out": withShort(
     "w",
-    withChoices(
-      ["simple", "json", "fields", "table", "protobuf"],
-      text("output format: simple, json, fields, table or protobuf", "simple"),
-    ),
+    withChoices(FORMAT_NAMES, text("output format: simple, json, fields, table or protobuf", "simple")),
   ),
   hex: boolean("print keys, values and IDs in hexadecimal"),
   "output-version": choice(

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { holdLease } from "#wire/etcd/hold-lease.ts";
 import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "./exit.ts";
-import { onInterrupt } from "./interruption.ts";
-import { type Connected, NO_TIMEOUT } from "./session.ts";
+import { GET } from "./printers/keys.ts";
+import { NO_TIMEOUT, type Session } from "./session.ts";
 
 export interface LeaseHold {
   readonly lease: bigint;
@@ -17,15 +17,16 @@ export interface LeaseHold {
 
 /** @param ttl The seconds until the lease expires if this process dies. */
 export async function holdWithLease(
-  { client, show }: Connected,
+  session: Session,
   ttl: number,
   run: (hold: LeaseHold) => Promise<void>,
 ): Promise<void> {
-  const { signal, received } = onInterrupt();
+  const client = await session.client();
+  const signal = session.interruption();
   const { id, lost, release } = await holdLease(client, ttl, Number.POSITIVE_INFINITY);
   const keep: LeaseHold["keep"] = async (key, expired) => {
-    show("get", { response: await client.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT) });
-    if (!lost.aborted) await Promise.race([once(lost, "abort"), received]);
+    await session.callAndPrint(KV.Range, newRangeRequest({ key }), GET, NO_TIMEOUT);
+    if (!lost.aborted && !signal.aborted) await Promise.race([once(lost, "abort"), once(signal, "abort")]);
     if (lost.aborted) throw new Failure(ExitCode.error, expired);
   };
   try {

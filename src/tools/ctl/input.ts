@@ -1,10 +1,5 @@
-/** Reads standard input: whole, line by line, or as a password without echo. */
-import { buffer } from "node:stream/consumers";
+/** Reads standard input: line by line, or as a password without echo. */
 import { ExitCode, Failure } from "./exit.ts";
-
-export function readStdin(): Promise<Uint8Array> {
-  return buffer(process.stdin);
-}
 
 /** Yields lines as they arrive. A last line without a newline is dropped. */
 export async function* inputLines(): AsyncGenerator<string, void, void> {
@@ -53,8 +48,8 @@ export async function promptPassword(prompt: string): Promise<string> {
   }
 }
 
-/** Returns a function that prompts on its first call and remembers the password. */
-export function promptPasswordOnce(prompt: string): () => Promise<string> {
-  let password: Promise<string> | undefined;
-  return () => (password ??= promptPassword(prompt));
+/** @param given `NAME:PASSWORD`, or only `NAME`, in which case `prompt` supplies the password. */
+export async function readCredentials(given: string, prompt: () => Promise<string>) {
+  const [name = "", password = await prompt()] = given.split(/:(.*)/s);
+  return { name, password };
 }

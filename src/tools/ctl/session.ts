@@ -1,22 +1,16 @@
-/** The context of a command: global flags, the printer, and clients that connect on demand. */
+/** The context of a command: global flags, output, and clients that connect on demand. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go/quote.ts";
 import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import type { ClusterFlags } from "./connection/connect.ts";
-import { ExitCode, Failure } from "./exit.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
+import type { ClientOptions } from "./connection/client-options.ts";
+import { ExitCode, failWith } from "./exit.ts";
 import type { GlobalValues } from "./global-flags.ts";
 import { write } from "./output.ts";
-import type { CommandResults, Printer } from "./printers/results.ts";
+import { type Formats, formatNamed, printed, responseFormats } from "./printers/formats.ts";
 
 /** The options for calls to which etcdctl does not apply `--command-timeout`. */
 export const NO_TIMEOUT: CallOptions = { timeoutMs: undefined };
-
-export interface Connected {
-  readonly client: GrpcClient;
-  /** Prints to standard output. @throws Failure if the format does not support the result. */
-  readonly show: <K extends keyof CommandResults>(kind: K, result: CommandResults[K]) => void;
-}
 
 export class Session {
   readonly values: GlobalValues;
@@ -24,7 +18,8 @@ export class Session {
   readonly given: ReadonlySet<string>;
   readonly environment: Environment;
   readonly #clients: GrpcClient[] = [];
-  #cluster: Promise<ClusterFlags> | undefined;
+  #options: Promise<ClientOptions> | undefined;
+  #client: Promise<GrpcClient> | undefined;
 
   constructor(values: GlobalValues, given: ReadonlySet<string>, environment: Environment) {
     this.values = values;
@@ -37,37 +32,55 @@ export class Session {
     return this.values.commandTimeout;
   }
 
-  /** Resolves the target cluster once. @throws Failure */
-  cluster(): Promise<ClusterFlags> {
-    this.#cluster ??= import("./connection/connect.ts").then(async ({ clusterOf }) =>
-      clusterOf(this.values, this.given),
-    );
-    return this.#cluster;
+  /** Resolves the flags once. It rejects an unknown output format, before a call can change anything. @throws Failure */
+  async clientOptions(): Promise<ClientOptions> {
+    formatNamed(this.values.writeOut);
+    const { clientOptions } = await import("./connection/client-options.ts");
+    return (this.#options ??= clientOptions(this.values, this.given));
   }
 
-  /** @throws Failure, or CallFailure if authentication fails. */
-  async connect(): Promise<Connected> {
-    const print = await this.printer();
-    const client = await this.open(await this.cluster());
-    return { client, show: (kind, result) => write(print(kind, result)) };
+  /** Returns the client for all endpoints, which has logged in. @throws Failure */
+  client(): Promise<GrpcClient> {
+    return (this.#client ??= this.open());
   }
 
-  /** Opens a client that closes with the session. @throws Failure, or CallFailure if authentication fails. */
-  async open(cluster: ClusterFlags): Promise<GrpcClient> {
-    const { connect } = await import("./connection/connect.ts");
-    const client = await connect(cluster, this.values);
+  /** Opens a further client, which closes with the session. @throws Failure */
+  async open(endpoint?: string): Promise<GrpcClient> {
+    const options = await this.clientOptions();
+    const { GrpcClient } = await import("#wire/client/grpc-client.ts");
+    const client = new GrpcClient(endpoint === undefined ? options : { ...options, endpoints: [endpoint] });
     this.#clients.push(client);
+    await client.logIn({ timeoutMs: this.values.dialTimeout }).catch(failWith(ExitCode.badConnection));
     return client;
   }
 
-  /** @throws Failure */
-  async printer(): Promise<Printer> {
-    const { writeOut } = this.values;
-    const { createPrinter } = await import("./printers/printer.ts");
-    const printer = await createPrinter(writeOut, this.values);
-    if (printer !== undefined) return printer;
-    const hint = `${quoted(writeOut)} is not one of simple, json, fields, table, protobuf (--write-out)`;
-    throw new Failure(ExitCode.badFeature, "unsupported output format", { hint });
+  /** @throws RpcError; Failure if the client cannot be opened. */
+  async call<Q, R>(method: RpcMethod<Q, R>, request: Q, options: CallOptions = this): Promise<R> {
+    return (await this.client()).call(method, request, options);
+  }
+
+  /** Makes a call and prints its response. JSON and protobuf follow from the method, unless `formats` has them. */
+  async callAndPrint<Q, R>(
+    method: RpcMethod<Q, R>,
+    request: Q,
+    formats: Formats<NoInfer<R>>,
+    options: CallOptions = this,
+  ): Promise<R> {
+    const response = await this.call(method, request, options);
+    this.print(responseFormats(method, formats), response);
+    return response;
+  }
+
+  /** @throws Failure if the result does not have the format of `--write-out`. */
+  print<R>(formats: Formats<R>, result: R): void {
+    write(printed(formats, result, this.values));
+  }
+
+  /** Turns SIGINT and SIGTERM into a request for a clean stop. A repeated signal ends the process. */
+  interruption(): AbortSignal {
+    const controller = new AbortController();
+    for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort());
+    return controller.signal;
   }
 
   close(): void {

@@ -11,8 +11,10 @@ export function splitWords(line: string): readonly string[] {
     if (!word.startsWith('"')) return word;
     const text = unquoted(word);
     if (text !== undefined) return text;
-    throw new Failure(ExitCode.invalidInput, `bad quoted text ${word}`, {
-      hint: 'use Go escape sequences: \\n, \\", \\x00',
-    });
+    throw new Failure(
+      ExitCode.invalidInput,
+      `bad quoted text ${word}`,
+      'use Go escape sequences: \\n, \\", \\x00',
+    );
   });
 }

@@ -1,10 +1,10 @@
-/** Locks the data directory of a stopped member for commands that work on its files. */
-import { existsSync } from "node:fs";
+/** Guards the directories of the commands that work on the files of a stopped member. */
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
 
-export interface Directories {
+interface Directories {
   readonly dataDir: string;
   /** Empty if the log is in the data directory. */
   readonly walDir: string;
@@ -30,4 +30,14 @@ export async function withStoppedMember<T>(
   } finally {
     lock.release();
   }
+}
+
+/** Checks the directory that a command is about to fill. @throws RefusedError dir_used, in etcdutl's words. */
+export function refuseUsed(flag: string, directory: string): void {
+  try {
+    if (!existsSync(directory) || readdirSync(directory).length === 0) return;
+  } catch {
+    // The message below covers this case.
+  }
+  throw new RefusedError("dir_used", `${flag} ${JSON.stringify(directory)} not empty or could not be read`);
 }

@@ -1,12 +1,14 @@
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { QUORATE, quorate, ROOT, run } from "#test/cli/support/command.ts";
+import { QUORATE, quorate, run } from "#test/cli/support/command.ts";
 
 test("ctl lists its commands with --help or without arguments", async () => {
   const asked = await quorate(["ctl", "--help"]);
   expect(asked).toMatchObject({ code: 0, stderr: "" });
-  expect(asked.stdout).toMatch(/COMMANDS:[^]* get +print a key[^]* wal dump +print the write-ahead log/);
+  expect(asked.stdout).toMatch(
+    /Commands:[^]* get +print a key[^]* wal +inspect the write-ahead log[^]* -w, --write-out/,
+  );
   expect(await quorate(["ctl"])).toEqual(asked);
 });
 
@@ -81,15 +83,6 @@ test("without a terminal, passwords are lines of standard input", async () => {
   for (const typed of ["one", "one\\nother\\n"])
     expect(await add(typed)).toMatchObject({ code: 128, stderr: "Error: given passwords are different\n" });
   expect((await add("one\\none")).stderr).toContain("no available endpoints");
-});
-
-test("a password is asked for once, however many connections there are", async () => {
-  const asking = `import { promptPasswordOnce } from "${ROOT}/src/tools/ctl/input.ts";
-    const ask = promptPasswordOnce("");
-    console.log(await ask(), await ask());`;
-  const typed = `printf 'one\\ntwo\\n' | "$NODE" --input-type=module -e "$ASKING"`;
-  const env = { NODE: process.execPath, ASKING: asking };
-  expect(await run("bash", ["-c", typed], { env })).toMatchObject({ code: 0, stdout: "one one\n" });
 });
 
 test("ctl ignores a closed pipe on standard output, and reports a full disk", async () => {

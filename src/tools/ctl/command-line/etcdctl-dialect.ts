@@ -1,4 +1,5 @@
 /** etcdctl's flag syntax and error texts, which come from github.com/spf13/pflag. Pure. */
+
 import { unreachable } from "#lib/assert.ts";
 import { messageOf } from "#lib/errors.ts";
 import type { FlagTable } from "#lib/flags/flags.ts";
@@ -10,6 +11,7 @@ import {
   readCommandLine,
 } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
+import { ExitCode, Failure } from "../exit.ts";
 
 export const ETCDCTL_DIALECT: Dialect = {
   variablePrefix: "ETCDCTL_",
@@ -19,13 +21,9 @@ export const ETCDCTL_DIALECT: Dialect = {
 };
 
 /** An invalid flag or variable. The exit code is 1, as in etcdctl. */
-export class FlagError extends Error {
-  readonly hint: string | undefined;
-
-  constructor(message: string, hint?: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "FlagError";
-    this.hint = hint;
+export class FlagError extends Failure {
+  constructor(message: string, hint?: string) {
+    super(ExitCode.error, message, hint);
   }
 }
 
@@ -61,9 +59,7 @@ function valueError({ name, flag, text, variable, cause }: BadValue): FlagError 
   const value = quoted(text);
   const why = flag.type === "bool" ? `strconv.ParseBool: parsing ${value}: invalid syntax` : messageOf(cause);
   if (variable !== undefined)
-    return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "correct or unset the variable", {
-      cause,
-    });
+    return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "correct or unset the variable");
   const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
-  return new FlagError(`invalid argument ${value} for ${quoted(shown)} flag: ${why}`, undefined, { cause });
+  return new FlagError(`invalid argument ${value} for ${quoted(shown)} flag: ${why}`);
 }

@@ -3,14 +3,32 @@
 import { AlarmAction, type AlarmMember, Maintenance, newAlarmRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
+import { END_OF_ITEM, field, header, idField } from "../printers/fields.ts";
+import { responseFormats } from "../printers/formats.ts";
+
+export const LIST_ALARMS = newAlarmRequest({ action: AlarmAction.get });
+
+export const alarmName = ({ alarm }: AlarmMember): string =>
+  ["NONE", "NOSPACE", "CORRUPT"][alarm] ?? "UNKNOWN";
+
+const ALARMS = responseFormats(Maintenance.Alarm, {
+  simple: ({ alarms }) =>
+    alarms.map((each) => `memberID:${each.memberId} alarm:${alarmName(each)} \n`).join(""),
+  fields: (response) => [
+    ...header(response),
+    ...response.alarms.flatMap((each) => [
+      idField("MemberID", each.memberId),
+      field("AlarmType", alarmName(each)),
+      END_OF_ITEM,
+    ]),
+  ],
+});
 
 export const alarmList = command({
   usage: "list",
   async run(session, args) {
     if (args.length > 0) refuse("alarm list command accepts no arguments");
-    const { client, show } = await session.connect();
-    const request = newAlarmRequest({ action: AlarmAction.get });
-    show("alarm", { response: await client.call(Maintenance.Alarm, request, session) });
+    await session.callAndPrint(Maintenance.Alarm, LIST_ALARMS, ALARMS);
   },
 });
 
@@ -19,17 +37,12 @@ export const alarmDisarm = command({
   more: "After NOSPACE, run 'compaction' and 'defrag' first, or the alarm is raised again.",
   async run(session, args) {
     if (args.length > 0) refuse("alarm disarm command accepts no arguments");
-    const { client, show } = await session.connect();
-    const { alarms } = await client.call(
-      Maintenance.Alarm,
-      newAlarmRequest({ action: AlarmAction.get }),
-      session,
-    );
+    const { alarms } = await session.call(Maintenance.Alarm, LIST_ALARMS);
     const disarmed: AlarmMember[] = [];
     for (const each of alarms) {
       const request = newAlarmRequest({ ...each, action: AlarmAction.deactivate });
-      disarmed.push(...(await client.call(Maintenance.Alarm, request, session)).alarms);
+      disarmed.push(...(await session.call(Maintenance.Alarm, request)).alarms);
     }
-    show("alarm", { response: { header: undefined, alarms: disarmed } });
+    session.print(ALARMS, { header: undefined, alarms: disarmed });
   },
 });

@@ -1,19 +1,23 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 
-import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
 import { write } from "../output.ts";
-import type { Session } from "../session.ts";
 
 export const authStatus = command({
   usage: "status",
   async run(session, args) {
     if (args.length > 0) refuse("auth status command does not accept any arguments");
-    const { client, show } = await session.connect();
-    show("authStatus", { response: await client.call(Auth.AuthStatus, {}, session) });
+    await session.callAndPrint(
+      Auth.AuthStatus,
+      {},
+      {
+        simple: ({ enabled, authRevision }) =>
+          `Authentication Status: ${enabled}\nAuthRevision: ${authRevision}\n`,
+      },
+    );
   },
 });
 
@@ -22,13 +26,13 @@ export const authEnable = command({
   more: "Create the root user first, with 'user add root'. This command grants it the root role if needed.",
   async run(session, args) {
     if (args.length > 0) refuse("auth enable command does not accept any arguments");
-    const { client } = await session.connect();
     try {
-      await client.call(Auth.AuthEnable, {}, session);
+      await session.call(Auth.AuthEnable, {});
     } catch (error) {
       if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.rootRoleNotExist.message) throw error;
-      await grantRootRole(client, session);
-      await client.call(Auth.AuthEnable, {}, session);
+      await session.call(Auth.RoleAdd, { name: "root" });
+      await session.call(Auth.UserGrantRole, { user: "root", role: "root" });
+      await session.call(Auth.AuthEnable, {});
     }
     write("Authentication Enabled\n");
   },
@@ -38,13 +42,7 @@ export const authDisable = command({
   usage: "disable",
   async run(session, args) {
     if (args.length > 0) refuse("auth disable command does not accept any arguments");
-    const { client } = await session.connect();
-    await client.call(Auth.AuthDisable, {}, session);
+    await session.call(Auth.AuthDisable, {});
     write("Authentication Disabled\n");
   },
 });
-
-async function grantRootRole(client: GrpcClient, session: Session): Promise<void> {
-  await client.call(Auth.RoleAdd, { name: "root" }, session);
-  await client.call(Auth.UserGrantRole, { user: "root", role: "root" }, session);
-}

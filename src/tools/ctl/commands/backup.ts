@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
@@ -16,16 +16,15 @@ import { exportDatabase } from "#node/storage/backend/export-backend.ts";
 import { newestGeneration } from "#node/storage/backend/generations.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
-import { createWal, validMarks } from "#node/storage/wal/wal.ts";
+import { createWal } from "#node/storage/wal/wal.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import type { Snapshot } from "#raft/message.ts";
+import { newestSnapshot } from "#tools/newest-snapshot.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
 import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
+import { refuseUsed, withStoppedMember } from "../stopped-member.ts";
 import { translateBuckets, translateEntry, translateTree } from "../translate-backup.ts";
 
 export const backup = command({
@@ -43,26 +42,15 @@ export const backup = command({
     if (dataDir === "" || backupDir === "") refuse("--data-dir and --backup-dir are required");
     const from = dataPaths({ dataDir, walDir });
     const to = dataPaths({ dataDir: backupDir, walDir: backupWalDir });
-    for (const folder of [to.snapshots, to.wal]) refuseUsed(folder);
+    for (const folder of [to.snapshots, to.wal]) refuseUsed("backup-dir", folder);
     try {
-      const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
-      try {
-        await copy(from, to);
-      } finally {
-        lock.release();
-      }
+      await withStoppedMember({ dataDir, walDir }, () => copy(from, to));
     } catch (error) {
       for (const folder of [to.snapshots, to.wal]) rmSync(folder, { recursive: true, force: true });
       throw error;
     }
   },
 });
-
-/** @throws Failure */
-function refuseUsed(folder: string): void {
-  if (existsSync(folder) && readdirSync(folder).length > 0)
-    refuse(`${folder} is not empty: choose another directory`);
-}
 
 /** Writes the log last, because a directory without a log does not count as a member's. */
 async function copy(from: DataPaths, to: DataPaths): Promise<void> {
@@ -94,16 +82,6 @@ async function copy(from: DataPaths, to: DataPaths): Promise<void> {
   } finally {
     await wal.close();
   }
-}
-
-function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
-  const marks = validMarks(wal);
-  const names = readdirSync(snapshots).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name));
-  for (const name of names.toSorted().toReversed()) {
-    const snapshot = decodeSnapFile(readFileSync(join(snapshots, name)));
-    if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term)) return snapshot;
-  }
-  return undefined;
 }
 
 async function copyDatabase(from: string, to: string, member: Member): Promise<void> {

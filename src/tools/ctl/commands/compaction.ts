@@ -5,7 +5,7 @@ import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, refuse } from "../exit.ts";
+import { ExitCode, Failure, singleArgument } from "../exit.ts";
 import { write } from "../output.ts";
 
 export const compaction = command({
@@ -13,11 +13,8 @@ export const compaction = command({
   more: "The given revision and all later ones stay readable.",
   flags: { physical: boolean("wait until the old revisions are removed from the database") },
   async run(session, args, { physical }) {
-    const [given, ...more] = args;
-    if (given === undefined || more.length > 0) refuse("compaction command needs 1 argument");
-    const revision = revisionOf(given);
-    const { client } = await session.connect();
-    await client.call(KV.Compact, newCompactionRequest({ revision, physical }), session);
+    const revision = revisionOf(singleArgument(args, "compaction command needs 1 argument"));
+    await session.call(KV.Compact, newCompactionRequest({ revision, physical }));
     write(`compacted revision ${revision}\n`);
   },
 });

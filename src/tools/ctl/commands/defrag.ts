@@ -6,8 +6,7 @@ import { humanBytes } from "#lib/go/human-bytes.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../connection/endpoints.ts";
-import { ExitCode, Failure } from "../exit.ts";
-import { textOf } from "../explain.ts";
+import { ExitCode, Failure, textOf } from "../exit.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { withProgress } from "../progress.ts";
@@ -21,7 +20,7 @@ export const defrag = command({
   },
   async run(session, _args, { cluster, dataDir }) {
     if (dataDir !== "") return defragmentStopped(dataDir);
-    const { client } = await session.connect();
+    const client = await session.client();
     let failures = 0;
     for (const endpoint of await endpointsOf(session, cluster)) {
       const options = { timeoutMs: session.timeoutMs, endpoint };

@@ -1,14 +1,13 @@
 /** `del`: removes a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/del_command.go`. */
 
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
 import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { refuse } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";
+import { DEL } from "../printers/keys.ts";
 
-const FLAGS = {
+export const DEL_FLAGS = {
   prefix: boolean("match all keys with this prefix"),
   "prev-kv": boolean("print the deleted keys and values"),
   "from-key": boolean("match this key and all later keys, in byte order"),
@@ -18,22 +17,14 @@ const FLAGS = {
 export const del = command({
   usage: "del [options] <key> [range_end]",
   more: "Two arguments delete the whole range from key up to, but not including, range_end.",
-  flags: FLAGS,
+  flags: DEL_FLAGS,
   async run(session, args, flags) {
-    const request = delRequest(args, flags);
-    const { client, show } = await session.connect();
-    show("del", { response: await client.call(KV.DeleteRange, request, session) });
+    await session.callAndPrint(KV.DeleteRange, delRequest(args, flags), DEL);
   },
 });
 
-/** Parses a `del` line of a transaction. @throws Failure, FlagError */
-export function readDel(argv: readonly string[]): DeleteRangeRequest {
-  const { args, given } = readFlags(FLAGS, argv);
-  return delRequest(args, valuesOf(FLAGS, given));
-}
-
 /** @throws Failure */
-function delRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): DeleteRangeRequest {
+export function delRequest(args: readonly string[], flags: FlagValues<typeof DEL_FLAGS>): DeleteRangeRequest {
   if (args.length === 0 || args.length > 2)
     refuse("del command needs one argument as key and an optional argument as range_end");
   return newDeleteRangeRequest({ ...parseKeyRange(args, flags), prevKv: flags.prevKv });

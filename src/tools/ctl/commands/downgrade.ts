@@ -1,6 +1,6 @@
 /** `downgrade …`: lowers the cluster version. Source: etcd `etcdctl/ctlv3/command/downgrade_command.go`. */
 
-import { DowngradeAction, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { DowngradeAction, type DowngradeResponse, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
 import type { Session } from "../session.ts";
@@ -26,9 +26,9 @@ async function downgrade(
   action: keyof typeof DowngradeAction,
   version: string,
 ): Promise<void> {
-  const { client, show } = await session.connect();
-  const request = { action: DowngradeAction[action], version };
-  show("downgrade", { action, response: await client.call(Maintenance.Downgrade, request, session) });
+  const simple = (response: DowngradeResponse) =>
+    `Downgrade ${action} success, cluster version ${response.version}\n`;
+  await session.callAndPrint(Maintenance.Downgrade, { action: DowngradeAction[action], version }, { simple });
 }
 
 /** @throws Failure */

@@ -7,8 +7,8 @@ import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
-import { onInterrupt } from "../interruption.ts";
-import type { Connected, Session } from "../session.ts";
+import { GET } from "../printers/keys.ts";
+import type { Session } from "../session.ts";
 
 // A retry is safe here, because the same lease means the same candidate.
 const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
@@ -25,37 +25,31 @@ export const elect = command({
       refuse("elect takes one election name argument and an optional proposal argument");
     if (proposal === undefined && !listen) refuse("no proposal argument but -l not set");
     if (proposal !== undefined && listen) refuse("proposal given but -l is set");
-    const connected = await session.connect();
     const election = rawOfText(name);
-    if (proposal === undefined) await observe(connected, election);
-    else await campaign(session, connected, election, rawOfText(proposal));
+    if (proposal === undefined) await observe(session, election);
+    else await campaign(session, election, rawOfText(proposal));
   },
 });
 
-async function observe({ client, show }: Connected, name: Uint8Array): Promise<void> {
-  const { signal } = onInterrupt();
+async function observe(session: Session, name: Uint8Array): Promise<void> {
+  const client = await session.client();
+  const signal = session.interruption();
   try {
     const stream = await client.stream(Election.Observe, { signal });
     stream.write({ name });
     stream.end();
     for await (const { header, kv } of stream)
-      show("get", { response: newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }) });
+      session.print(GET, newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }));
   } catch (error) {
     if (!signal.aborted) throw error;
   }
   if (!signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
 }
 
-async function campaign(
-  session: Session,
-  connected: Connected,
-  name: Uint8Array,
-  value: Uint8Array,
-): Promise<void> {
-  const { client } = connected;
-  await holdWithLease(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
-    const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { signal });
+async function campaign(session: Session, name: Uint8Array, value: Uint8Array): Promise<void> {
+  await holdWithLease(session, TTL_SECONDS, async ({ lease, signal, keep }) => {
+    const { leader } = await session.call(CAMPAIGN, { name, lease, value }, { signal });
     await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
-    await client.call(RESIGN, { leader }, session);
+    await session.call(RESIGN, { leader });
   });
 }

@@ -4,24 +4,23 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import {
-  AlarmAction,
-  AlarmType,
-  KV,
-  Maintenance,
-  newAlarmRequest,
-  newRangeRequest,
-} from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { KV, Maintenance, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../connection/endpoints.ts";
-import { ExitCode, Failure } from "../exit.ts";
-import { hintFor, textOf } from "../explain.ts";
-import { write } from "../output.ts";
+import { ExitCode, Failure, textOf } from "../exit.ts";
+import { hintFor, joinHints } from "../explain.ts";
+import {
+  type EndpointHealth,
+  type EndpointResult,
+  HEALTH,
+  hashFormats,
+  statusFormats,
+} from "../printers/endpoints.ts";
 import { printsAs36 } from "../printers/output-style.ts";
-import type { EndpointHealth, EndpointResult } from "../printers/results.ts";
 import type { Session } from "../session.ts";
+import { alarmName, LIST_ALARMS } from "./alarm.ts";
 
 const CLUSTER = boolean("use all members of the cluster, not only --endpoints");
 
@@ -30,13 +29,9 @@ export const endpointHealth = command({
   more: "A member is healthy if it can serve a quorum read and no alarm is active.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
-    const print = await session.printer();
-    const flags = await session.cluster();
     const endpoints = await endpointsOf(session, cluster);
-    const all = await Promise.all(
-      endpoints.map(async (endpoint) => healthOf(session, { ...flags, endpoints: [endpoint] })),
-    );
-    write(print("endpointHealth", all));
+    const all = await Promise.all(endpoints.map((endpoint) => healthOf(session, endpoint)));
+    session.print(HEALTH, all);
     const unhealthy = all.filter(({ error }) => error !== "");
     if (session.values.writeOut === "simple")
       for (const { endpoint, error } of unhealthy)
@@ -46,60 +41,32 @@ export const endpointHealth = command({
   },
 });
 
-/** Collects the distinct hints for the failed endpoints. */
-async function adviceOn(
-  session: Session,
-  failed: readonly { readonly endpoint: string; readonly error: string }[],
-): Promise<{ readonly hint?: string }> {
-  const hints = await Promise.all(
-    failed.map(async ({ endpoint, error }) =>
-      hintFor(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
-    ),
+type FailedEndpoint = Pick<EndpointHealth, "endpoint" | "error">;
+
+async function adviceOn(session: Session, failed: readonly FailedEndpoint[]): Promise<string> {
+  const hints = failed.map(({ endpoint, error }) =>
+    hintFor(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
   );
-  const distinct = new Set(hints.filter((hint) => hint !== undefined));
-  return distinct.size === 0 ? {} : { hint: [...distinct].join("\nhint: ") };
+  return joinHints(await Promise.all(hints));
 }
 
-async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<EndpointHealth> {
-  const [endpoint = ""] = cluster.endpoints;
-  let client: GrpcClient;
+async function healthOf(session: Session, endpoint: string): Promise<EndpointHealth> {
   const begin = performance.now();
-  const took = (): string => formatGoDuration(performance.now() - begin);
+  const client = await session.open(endpoint).catch(textOf);
+  if (typeof client === "string") return { endpoint, took: "", error: client };
+  const read = client.call(KV.Range, newRangeRequest({ key: utf8Encode("health") }), session);
+  const error = await read.then(() => "", textOf);
+  const took = formatGoDuration(performance.now() - begin);
+  // A member denies permission only after a quorum read, so that error also proves health.
+  if (error !== "" && error !== RPC_ERRORS.permissionDenied.message) return { endpoint, took, error };
   try {
-    client = await session.open(cluster);
-  } catch (error) {
-    return { endpoint, isHealthy: false, took: "", error: textOf(error) };
-  }
-  try {
-    await client.call(KV.Range, newRangeRequest({ key: utf8Encode("health") }), session);
-  } catch (error) {
-    // A member denies permission only after a quorum read, so that error also proves health.
-    const isRefused = error instanceof RpcError && error.message === RPC_ERRORS.permissionDenied.message;
-    if (!isRefused) return { endpoint, isHealthy: false, took: took(), error: textOf(error) };
-  }
-  const healthy = { endpoint, isHealthy: true, took: took(), error: "" };
-  try {
-    const { alarms } = await client.call(
-      Maintenance.Alarm,
-      newAlarmRequest({ action: AlarmAction.get }),
-      session,
-    );
-    if (alarms.length === 0) return healthy;
-    const names = alarms.map(({ alarm }) => ALARMS[alarm] ?? "UNKNOWN");
-    return {
-      ...healthy,
-      isHealthy: false,
-      error: `Active Alarm(s): ${names.map((name) => `${name} `).join("")}`,
-    };
+    const { alarms } = await client.call(Maintenance.Alarm, LIST_ALARMS, session);
+    const names = alarms.map((each) => `${alarmName(each)} `).join("");
+    return { endpoint, took, error: names && `Active Alarm(s): ${names}` };
   } catch {
-    return { ...healthy, isHealthy: false, error: "Unable to fetch the alarm list" };
+    return { endpoint, took, error: "Unable to fetch the alarm list" };
   }
 }
-
-const ALARMS: Readonly<Record<number, string>> = {
-  [AlarmType.nospace]: "NOSPACE",
-  [AlarmType.corrupt]: "CORRUPT",
-};
 
 export const endpointStatus = command({
   usage: "status",
@@ -108,12 +75,9 @@ export const endpointStatus = command({
     "index, errors. Members of 3.6 or later add storage version, space in use, quota and downgrade; see --write-out=table.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
-    const { client, show } = await session.connect();
-    const { results, failed } = await callEach(session, cluster, "status", (options) =>
-      client.call(Maintenance.Status, {}, options),
-    );
-    const isNew = results.some(({ response }) => response.downgradeInfo !== undefined);
-    show(printsAs36(session.values, isNew) ? "endpointStatus36" : "endpointStatus", results);
+    const { results, failed } = await callEach(session, cluster, "status", Maintenance.Status, {});
+    const isNew = results.some(({ downgradeInfo }) => downgradeInfo !== undefined);
+    session.print(statusFormats(printsAs36(session.values, isNew)), results);
     if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
   },
 });
@@ -123,38 +87,36 @@ export const endpointHashKv = command({
   more: "Members with the same keys and history have the same hash, at the same --rev.",
   flags: { cluster: CLUSTER, rev: goDecimal("last revision to hash; 0 means the latest") },
   async run(session, _args, { cluster, rev }) {
-    const { client, show } = await session.connect();
-    const { results, failed } = await callEach(session, cluster, "hash", (options) =>
-      client.call(Maintenance.HashKV, { revision: rev }, options),
-    );
-    const isNew = results.some(({ response }) => response.hashRevision !== 0);
-    show(printsAs36(session.values, isNew) ? "endpointHashKv36" : "endpointHashKv", results);
+    const { results, failed } = await callEach(session, cluster, "hash", Maintenance.HashKV, {
+      revision: rev,
+    });
+    const isNew = results.some(({ hashRevision }) => hashRevision !== 0);
+    session.print(hashFormats(printsAs36(session.values, isNew)), results);
     const last = failed.at(-1);
-    if (last !== undefined) throw last.cause;
+    if (last !== undefined) throw new Failure(ExitCode.error, last.error, await adviceOn(session, failed));
   },
 });
 
-interface EndpointFailure {
-  readonly endpoint: string;
-  readonly error: string;
-  readonly cause: unknown;
-}
-
 /** Calls the endpoints one at a time and prints each failure. */
-async function callEach<R>(
+async function callEach<Q, R>(
   session: Session,
   isCluster: boolean,
   what: string,
-  call: (options: CallOptions) => Promise<R>,
-): Promise<{ readonly results: readonly EndpointResult<R>[]; readonly failed: readonly EndpointFailure[] }> {
+  method: RpcMethod<Q, R>,
+  request: Q,
+) {
+  const client = await session.client();
   const results: EndpointResult<R>[] = [];
-  const failed: EndpointFailure[] = [];
+  const failed: FailedEndpoint[] = [];
   for (const endpoint of await endpointsOf(session, isCluster)) {
     try {
-      results.push({ endpoint, response: await call({ timeoutMs: session.timeoutMs, endpoint }) });
+      results.push({
+        ...(await client.call(method, request, { timeoutMs: session.timeoutMs, endpoint })),
+        endpoint,
+      });
     } catch (cause) {
       const error = textOf(cause);
-      failed.push({ endpoint, error, cause });
+      failed.push({ endpoint, error });
       process.stderr.write(`Failed to get the ${what} of endpoint ${endpoint} (${error})\n`);
     }
   }

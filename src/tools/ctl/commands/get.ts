@@ -2,7 +2,6 @@
 
 import { boolean, type FlagValues, text, withChoices } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
 import {
   KV,
   newRangeRequest,
@@ -13,13 +12,13 @@ import {
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { parseKeyRange, RANGE_FLAGS } from "../key-range.ts";
-import type { Connected, Session } from "../session.ts";
+import { GET, VALUES } from "../printers/keys.ts";
+import type { Session } from "../session.ts";
 
-const FLAGS = {
+export const GET_FLAGS = {
   consistency: CONSISTENCY,
   order: withChoices(["ASCEND", "DESCEND"], text("sort order: ASCEND or DESCEND")),
   "sort-by": withChoices(
@@ -51,28 +50,23 @@ const TARGETS = {
 
 export const get = command({
   usage: "get [options] <key> [range_end]",
-  flags: FLAGS,
+  flags: GET_FLAGS,
   async run(session, args, flags) {
     const request = getRequest(args, flags);
-    const { client, show } = await session.connect();
     const response = flags.stream
-      ? await streamRange(client, request, session)
-      : await client.call(KV.Range, request, session);
+      ? await streamRange(session, request)
+      : await session.call(KV.Range, request);
     const { writeOut } = session.values;
     if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
     if (flags.printValueOnly && writeOut !== "simple")
       refuse("print-value-only is only for `--write-out=simple`");
-    show("get", { response, isValueOnly: flags.printValueOnly });
+    session.print(flags.printValueOnly ? VALUES : GET, response);
   },
 });
 
 /** Merges the messages, so that a failed stream prints no partial result. @throws RpcError */
-async function streamRange(
-  client: Connected["client"],
-  request: RangeRequest,
-  session: Session,
-): Promise<RangeResponse> {
-  const stream = await client.stream(KV.RangeStream, session);
+async function streamRange(session: Session, request: RangeRequest): Promise<RangeResponse> {
+  const stream = await (await session.client()).stream(KV.RangeStream, session);
   stream.write(request);
   stream.end();
   const parts: RangeResponse[] = [];
@@ -80,14 +74,8 @@ async function streamRange(
   return { ...RANGE_RESPONSE, ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
 }
 
-/** Parses a `get` line of a transaction. @throws Failure, FlagError */
-export function readGet(argv: readonly string[]): RangeRequest {
-  const { args, given } = readFlags(FLAGS, argv);
-  return getRequest(args, valuesOf(FLAGS, given));
-}
-
 /** @throws Failure */
-function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): RangeRequest {
+export function getRequest(args: readonly string[], flags: FlagValues<typeof GET_FLAGS>): RangeRequest {
   if (args.length === 0)
     refuse(
       "get command needs one argument as key and an optional argument as range_end",
@@ -120,5 +108,5 @@ function oneOf(table: Readonly<Record<string, number>>, given: string, what: str
   const hint = `one of ${Object.keys(table)
     .filter((name) => name !== "")
     .join(", ")}`;
-  throw new Failure(ExitCode.badFeature, `bad sort ${what} ${given}`, { hint });
+  throw new Failure(ExitCode.badFeature, `bad sort ${what} ${given}`, hint);
 }

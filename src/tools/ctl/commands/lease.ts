@@ -1,28 +1,44 @@
 /** `lease …`: manages leases. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { messageOf } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
-import { Lease, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
+import { goString } from "#lib/go/json.ts";
+import { timerMs } from "#lib/timer-ms.ts";
+import { canReopen } from "#wire/client/grpc-client.ts";
+import { Lease, type LeaseKeepAliveResponse, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, failingWith, refuse, singleArgument } from "../exit.ts";
+import { ExitCode, Failure, failWith, refuse, singleArgument } from "../exit.ts";
 import { leaseId } from "../hex-ids.ts";
-import { keepAlive } from "../keep-alive.ts";
 import { write } from "../output.ts";
+import { bytesField, type FieldLine, field, header, idField } from "../printers/fields.ts";
+import { confirmation, responseFormats } from "../printers/formats.ts";
+import { base64, list, withHeader } from "../printers/json.ts";
 import { NO_TIMEOUT } from "../session.ts";
+
+const hex = (id: bigint): string => id.toString(16).padStart(16, "0");
+
+function leaseFields(response: LeaseKeepAliveResponse): FieldLine[] {
+  return [...header(response), idField("ID", response.id, 16), field("TTL", response.ttl)];
+}
+
+const GRANTED = responseFormats(Lease.LeaseGrant, {
+  simple: ({ id, ttl }) => `lease ${hex(id)} granted with TTL(${ttl}s)\n`,
+  json: (response) =>
+    withHeader(response, { ID: response.id, TTL: response.ttl, Error: goString(response.error) }),
+  fields: leaseFields,
+});
 
 export const leaseGrant = command({
   usage: "grant <ttl>",
   more: "TTL is in seconds.",
   async run(session, args) {
-    const given = singleArgument(args, "lease grant command needs TTL argument");
-    const request = newLeaseGrantRequest({ ttl: secondsOf(given) });
-    const { client, show } = await session.connect();
-    const response = await failingWith(
-      { exitCode: ExitCode.error, message: (why) => `failed to grant lease (${why})` },
-      client.call(Lease.LeaseGrant, request, session),
-    );
-    show("leaseGrant", { response });
+    const ttl = secondsOf(singleArgument(args, "lease grant command needs TTL argument"));
+    await session
+      .callAndPrint(Lease.LeaseGrant, newLeaseGrantRequest({ ttl }), GRANTED)
+      .catch(failWith(ExitCode.error, (why) => `failed to grant lease (${why})`));
   },
 });
 
@@ -30,38 +46,67 @@ export const leaseRevoke = command({
   usage: "revoke <leaseID>",
   more: "Also deletes the keys attached to the lease.",
   async run(session, args) {
-    const given = singleArgument(args, "lease revoke command needs 1 argument");
-    const id = leaseId(given);
-    const { client, show } = await session.connect();
-    const response = await failingWith(
-      { exitCode: ExitCode.error, message: (why) => `failed to revoke lease (${why})` },
-      client.call(Lease.LeaseRevoke, { id }, session),
-    );
-    show("leaseRevoke", { response, id });
+    const id = leaseId(singleArgument(args, "lease revoke command needs 1 argument"));
+    await session
+      .callAndPrint(Lease.LeaseRevoke, { id }, confirmation(`lease ${hex(id)} revoked`))
+      .catch(failWith(ExitCode.error, (why) => `failed to revoke lease (${why})`));
   },
 });
 
 export const leaseTimeToLive = command({
   usage: "timetolive <leaseID> [options]",
   flags: { keys: boolean("also print the lease's keys") },
-  async run(session, args, { keys }) {
+  async run(session, args, flags) {
     const given = singleArgument(args, "lease timetolive command needs lease ID as argument");
-    const { client, show } = await session.connect();
-    const response = await failingWith(
-      { exitCode: ExitCode.badConnection },
-      client.call(Lease.LeaseTimeToLive, { id: leaseId(given), keys }, NO_TIMEOUT),
-    );
-    show("leaseTimeToLive", { response, hasKeys: keys });
+    const formats = responseFormats(Lease.LeaseTimeToLive, {
+      simple({ id, ttl, grantedTtl, keys }) {
+        if (grantedTtl === 0 && ttl === -1) return `lease ${hex(id)} already expired\n`;
+        const attached = flags.keys
+          ? `, attached keys([${keys.map((key) => textOfRaw(key)).join(" ")}])`
+          : "";
+        return `lease ${hex(id)} granted with TTL(${grantedTtl}s), remaining(${ttl}s)${attached}\n`;
+      },
+      json(response) {
+        const keys = response.keys.length === 0 ? "null" : list(response.keys.map(base64));
+        return withHeader(response, {
+          id: response.id,
+          ttl: response.ttl,
+          "granted-ttl": response.grantedTtl,
+          keys,
+        });
+      },
+      fields: (response) => [
+        ...leaseFields(response),
+        field("GrantedTTL", response.grantedTtl),
+        ...response.keys.map((key) => bytesField("Key", key)),
+      ],
+    });
+    await session
+      .callAndPrint(Lease.LeaseTimeToLive, { id: leaseId(given), keys: flags.keys }, formats, NO_TIMEOUT)
+      .catch(failWith(ExitCode.badConnection));
   },
+});
+
+const LEASES = responseFormats(Lease.LeaseLeases, {
+  simple: ({ leases }) => `found ${leases.length} leases\n${leases.map(({ id }) => `${hex(id)}\n`).join("")}`,
+  json: (response) => withHeader(response, { leases: list(response.leases.map(({ id }) => `{"id":${id}}`)) }),
+  fields: (response) => [...header(response), ...response.leases.map(({ id }) => idField("ID", id, 16))],
 });
 
 export const leaseList = command({
   usage: "list",
-  async run(session) {
-    const { client, show } = await session.connect();
-    const call = client.call(Lease.LeaseLeases, {}, NO_TIMEOUT);
-    show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, call) });
-  },
+  run: (session) =>
+    session.callAndPrint(Lease.LeaseLeases, {}, LEASES, NO_TIMEOUT).catch(failWith(ExitCode.badConnection)),
+});
+
+/** Each renewal is a call of its own, which the client retries at another member or with a new auth token. */
+const RENEW = { ...Lease.LeaseKeepAlive, type: "unary" } as const;
+const RETRY_MS = 500;
+
+const RENEWED = responseFormats(RENEW, {
+  simple: ({ id, ttl }) => `lease ${hex(id)} keepalived with TTL(${ttl})\n`,
+  json: (response) => withHeader(response, { ID: response.id, TTL: response.ttl }),
+  fields: leaseFields,
 });
 
 export const leaseKeepAlive = command({
@@ -69,22 +114,22 @@ export const leaseKeepAlive = command({
   more: "Runs until interrupted, or until the lease expires or is revoked.",
   flags: { once: boolean("renew the lease once and exit") },
   async run(session, args, { once }) {
-    const given = singleArgument(args, "lease keep-alive command needs lease ID as argument");
-    const id = leaseId(given);
-    const { client, show } = await session.connect();
-    const renewals = keepAlive(client, id);
-    for (;;) {
-      const { done, value } = await failingWith({ exitCode: ExitCode.badConnection }, renewals.next());
-      if (done === true) break;
-      show("leaseKeepAlive", { response: value });
-      if (once) {
-        await renewals.return();
-        return;
+    const id = leaseId(singleArgument(args, "lease keep-alive command needs lease ID as argument"));
+    for (let expiresAt = Number.POSITIVE_INFINITY; Date.now() < expiresAt; ) {
+      const response = await session
+        .call(RENEW, { id }, NO_TIMEOUT)
+        .catch((error: unknown) => (canReopen(error) ? undefined : failWith(ExitCode.badConnection)(error)));
+      if (response === undefined) await sleep(RETRY_MS);
+      else if (response.ttl <= 0) break;
+      else {
+        session.print(RENEWED, response);
+        if (once) return;
+        expiresAt = Date.now() + response.ttl * 1000;
+        await sleep(timerMs((response.ttl * 1000) / 3));
       }
     }
     if (once) throw new Failure(ExitCode.badConnection, "etcdserver: requested lease not found");
-    if (session.values.writeOut === "simple")
-      write(`lease ${id.toString(16).padStart(16, "0")} expired or revoked.\n`);
+    if (session.values.writeOut === "simple") write(`lease ${hex(id)} expired or revoked.\n`);
   },
 });
 

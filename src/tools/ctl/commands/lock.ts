@@ -19,14 +19,12 @@ export const lock = command({
   async run(session, args, { ttl }) {
     const [name, ...program] = args;
     if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");
-    const connected = await session.connect();
-    const { client } = connected;
-    await holdWithLease(connected, ttl, async ({ lease, signal, keep }) => {
+    await holdWithLease(session, ttl, async ({ lease, signal, keep }) => {
       const request = { name: rawOfText(name), lease };
-      const { key, header } = await client.call(LOCK, request, { signal });
+      const { key, header } = await session.call(LOCK, request, { signal });
       if (program.length === 0) {
         await keep(key, "session expired");
-        await client.call(UNLOCK, { key }, session);
+        await session.call(UNLOCK, { key });
         return;
       }
       const failed = await runProgram(program, {
@@ -34,7 +32,7 @@ export const lock = command({
         ETCD_LOCK_REV: String(header?.revision ?? 0),
         ...session.environment,
       });
-      await client.call(UNLOCK, { key }, session);
+      await session.call(UNLOCK, { key });
       if (failed !== undefined) throw new Failure(failed.exitCode, failed.message);
     });
   },

@@ -3,6 +3,7 @@
 import { messageOf } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
+import { lacksQuorum } from "#node/membership/reconfig-check.ts";
 import { Cluster, type Member } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
@@ -10,7 +11,7 @@ import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
-import { warnOfLostQuorum } from "../quorum-advice.ts";
+import { addedFormats, changedFormats, MEMBERS } from "../printers/members.ts";
 
 const PEER_URLS = text("comma-separated peer URLs of the member");
 
@@ -19,11 +20,10 @@ export const memberList = command({
   more: "Columns: ID, status, name, peer URLs, client URLs, is learner.",
   flags: { consistency: CONSISTENCY },
   async run(session, _args, { consistency }) {
-    const { client, show } = await session.connect();
     const response = isSerializable(consistency)
-      ? await client.call(Cluster.MemberList, { linearizable: false }, session)
-      : await listMembers(client, session);
-    show("memberList", { response });
+      ? await session.call(Cluster.MemberList, { linearizable: false })
+      : await listMembers(session);
+    session.print(MEMBERS, response);
   },
 });
 
@@ -41,17 +41,21 @@ export const memberAdd = command({
       const urls = args.filter((arg) => /^http/i.test(arg)).map((url) => `, did you mean --peer-urls=${url}`);
       refuse(`too many arguments${urls.join("")}`);
     }
-    const peerUrls = urlsOf(flags.peerUrls);
-    const { client, show } = await session.connect();
-    const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
-    const { members } = await client.call(Cluster.MemberList, { linearizable: true }, session);
+    const request = { peerUrls: urlsOf(flags.peerUrls), isLearner: flags.learner };
+    const { members } = await session.call(Cluster.MemberList, { linearizable: true });
     refuseTakenName(name, members);
-    const response = await client.call(Cluster.MemberAdd, request, session);
-    show("memberAdd", { response, name, peerUrls: flags.peerUrls });
-    warnOfLostQuorum(
-      name,
-      response.members.filter(({ isLearner }) => !isLearner),
+    const response = await session.callAndPrint(
+      Cluster.MemberAdd,
+      request,
+      addedFormats(name, flags.peerUrls),
     );
+    // This advice names only commands that work without a quorum.
+    if (lacksQuorum(response.members.filter(({ isLearner }) => !isLearner)))
+      process.stderr.write(
+        `warning: the cluster has no quorum until ${name} starts, so writes and 'member remove' will fail. ` +
+          "If it cannot start, restart one existing member once with --force-new-cluster. " +
+          "To keep writes going, use 'member add --learner', and then 'member promote'\n",
+      );
   },
 });
 
@@ -59,8 +63,11 @@ export const memberRemove = command({
   usage: "remove <memberID>",
   async run(session, args) {
     const id = onlyId(args);
-    const { client, show } = await session.connect();
-    show("memberRemove", { response: await client.call(Cluster.MemberRemove, { id }, session), id });
+    await session.callAndPrint(
+      Cluster.MemberRemove,
+      { id },
+      changedFormats(Cluster.MemberRemove, id, "removed from"),
+    );
   },
 });
 
@@ -69,10 +76,12 @@ export const memberUpdate = command({
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
     const id = onlyId(args);
-    const peerUrls = urlsOf(flags.peerUrls);
-    const { client, show } = await session.connect();
-    const request = { id, peerUrls: checked(peerUrls) };
-    show("memberUpdate", { response: await client.call(Cluster.MemberUpdate, request, session), id });
+    const request = { id, peerUrls: urlsOf(flags.peerUrls) };
+    await session.callAndPrint(
+      Cluster.MemberUpdate,
+      request,
+      changedFormats(Cluster.MemberUpdate, id, "updated in"),
+    );
   },
 });
 
@@ -81,8 +90,11 @@ export const memberPromote = command({
   more: "The learner must have caught up with the leader.",
   async run(session, args) {
     const id = onlyId(args);
-    const { client, show } = await session.connect();
-    show("memberPromote", { response: await client.call(Cluster.MemberPromote, { id }, session), id });
+    await session.callAndPrint(
+      Cluster.MemberPromote,
+      { id },
+      changedFormats(Cluster.MemberPromote, id, "promoted in"),
+    );
   },
 });
 
@@ -95,14 +107,9 @@ function onlyId(args: readonly string[]): bigint {
 /** @throws Failure */
 function urlsOf(given: string): readonly string[] {
   if (given === "") refuse("member peer urls not provided", "--peer-urls=http://HOST:2380");
-  return given.split(",");
-}
-
-/** @throws Failure with etcd's message. */
-function checked(urls: readonly string[]): readonly string[] {
   try {
-    parseUrls(urls.join(","));
-    return urls;
+    parseUrls(given);
+    return given.split(",");
   } catch (error) {
     throw new Failure(ExitCode.error, messageOf(error));
   }

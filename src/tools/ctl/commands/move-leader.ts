@@ -2,6 +2,7 @@
 
 import { quoted } from "#lib/go/quote.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
@@ -16,19 +17,15 @@ export const moveLeader = command({
       "'member list' shows the member IDs",
     );
     const to = parseMemberId(id, (why) => why);
-    const { client, show } = await session.connect();
+    const client = await session.client();
     for (const endpoint of client.endpoints) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
       const { leader, header } = await client.call(Maintenance.Status, {}, options);
       if (leader !== header?.memberId) continue;
-      show("moveLeader", {
-        response: await client.call(Maintenance.MoveLeader, { targetId: to }, options),
-        from: leader,
-        to,
-      });
-      return;
+      const simple = (): string => `Leadership transferred from ${formatId(leader)} to ${formatId(to)}\n`;
+      return session.callAndPrint(Maintenance.MoveLeader, { targetId: to }, { simple }, options);
     }
     const hint = `the leader is not among ${quoted(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
-    refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
+    return refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
   },
 });

@@ -1,17 +1,16 @@
 /** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
 
+import { buffer } from "node:stream/consumers";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { readFlags } from "../command-line/etcdctl-dialect.ts";
 import { refuse } from "../exit.ts";
 import { leaseId } from "../hex-ids.ts";
-import { readStdin } from "../input.ts";
+import { PUT } from "../printers/keys.ts";
 
-const FLAGS = {
+export const PUT_FLAGS = {
   lease: text("ID of the lease to attach, in hexadecimal", "0"),
   "prev-kv": boolean("also print the previous key and value"),
   "ignore-value": boolean("keep the current value"),
@@ -23,11 +22,10 @@ const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments"
 export const put = command({
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
   more: "Reads the value from standard input if it is omitted. Put -- before a value that begins with a dash.",
-  flags: FLAGS,
+  flags: PUT_FLAGS,
   async run(session, args, flags) {
-    const request = await putRequest(args, flags, readStdin);
-    const { client, show } = await session.connect();
-    show("put", { response: await client.call(KV.Put, request, session) });
+    const request = await putRequest(args, flags, () => buffer(process.stdin));
+    await session.callAndPrint(KV.Put, request, PUT);
     // etcdctl ignores extra arguments silently.
     const [, value, ...more] = args;
     if (more.length > 0)
@@ -38,17 +36,11 @@ export const put = command({
   },
 });
 
-/** Parses a `put` line of a transaction, which cannot read its value from the input. @throws Failure, FlagError */
-export async function readPut(argv: readonly string[]): Promise<PutRequest> {
-  const { args, given } = readFlags(FLAGS, argv);
-  return putRequest(args, valuesOf(FLAGS, given), async () => Promise.resolve(new Uint8Array()));
-}
-
-/** @param input Supplies the value if the arguments do not. @throws Failure */
-async function putRequest(
+/** @param input Supplies the value if the arguments do not. A transaction has no such input. @throws Failure */
+export async function putRequest(
   args: readonly string[],
-  flags: FlagValues<typeof FLAGS>,
-  input: () => Promise<Uint8Array>,
+  flags: FlagValues<typeof PUT_FLAGS>,
+  input?: () => Promise<Uint8Array>,
 ): Promise<PutRequest> {
   const [key, given] = args;
   if (key === undefined) refuse(NEEDS);
@@ -57,8 +49,8 @@ async function putRequest(
     refuse("put command needs only 1 argument when 'ignore-value' is set");
   let value = given === undefined ? undefined : rawOfText(given);
   if (value === undefined && !ignoreValue) {
-    value = await input();
-    if (value.length === 0) refuse(NEEDS, `to store an empty value: put ${key} ''`);
+    value = await input?.();
+    if (!value?.length) refuse(NEEDS, `to store an empty value: put ${key} ''`);
   }
   const lease = leaseId(flags.lease, "bad lease ID");
   return newPutRequest({

@@ -3,9 +3,8 @@
  * etcd 3.5 can all start from it. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
  */
 
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { RefusedError } from "#lib/errors.ts";
 import { boolean, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -18,6 +17,7 @@ import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { write } from "../output.ts";
+import { refuseUsed } from "../stopped-member.ts";
 
 const DEFAULT_URL = "http://localhost:2380";
 
@@ -82,19 +82,3 @@ async function newCluster(flags: FlagValues<typeof FLAGS>): Promise<FoundedClust
   await checkAdvertised(cluster, flags.name, advertised, resolver);
   return foundCluster(cluster.members, cluster.token);
 }
-
-/** @throws RefusedError dir_used */
-function refuseUsed(flag: string, directory: string): void {
-  if (!existsSync(directory)) return;
-  try {
-    if (readdirSync(directory).length === 0) return;
-  } catch (error) {
-    throw used(flag, directory, error);
-  }
-  throw used(flag, directory);
-}
-
-const used = (flag: string, directory: string, cause?: unknown): RefusedError =>
-  new RefusedError("dir_used", `${flag} ${JSON.stringify(directory)} not empty or could not be read`, {
-    cause,
-  });

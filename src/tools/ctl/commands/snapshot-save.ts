@@ -9,12 +9,10 @@ import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, failingWith, singleArgument } from "../exit.ts";
-import { onInterrupt } from "../interruption.ts";
+import { ExitCode, Failure, failWith, singleArgument } from "../exit.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { progress } from "../progress.ts";
-import { systemErrorText } from "../system-error.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
 const SECTOR = 512;
@@ -28,21 +26,18 @@ export const snapshotSave = command({
   async run(session, args) {
     const placeholder = printsAs36(session.values) ? " <filename>" : "";
     const path = singleArgument(args, `snapshot save expects one argument${placeholder}`);
-    const { client } = await session.connect();
-    const endpoint = await failingWith({ exitCode: ExitCode.interrupted }, chooseEndpoint(client, session));
+    const client = await session.client();
+    const endpoint = await chooseEndpoint(client, session).catch(failWith(ExitCode.interrupted));
     // Closing the client fails the transfer, which removes the partial file.
-    void onInterrupt().received.then(() => client.close());
+    session.interruption().addEventListener("abort", () => client.close());
     const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
     const part = `${path}.part`;
     let version: string;
     try {
-      const file = await open(part, "w", PRIVATE).catch((error: unknown) => {
-        throw new Failure(ExitCode.interrupted, `could not open ${part} (${systemErrorText(error)})`);
-      });
-      version = await failingWith(
-        { exitCode: ExitCode.interrupted },
-        receive(client, { endpoint, timeoutMs }, file),
+      const file = await open(part, "w", PRIVATE).catch(
+        failWith(ExitCode.interrupted, (why) => `could not open ${part} (${why})`),
       );
+      version = await receive(client, { endpoint, timeoutMs }, file).catch(failWith(ExitCode.interrupted));
       await rename(part, path);
       await syncDirectory(dirname(path));
     } finally {

@@ -1,20 +1,42 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
-import { bboltStatus } from "#node/storage/backend/bbolt-status.ts";
+
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { type BboltStatus, bboltStatus } from "#node/storage/backend/bbolt-status.ts";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { command } from "../command.ts";
 import { singleArgument } from "../exit.ts";
-import { write } from "../output.ts";
+import { field } from "../printers/fields.ts";
+import type { Formats } from "../printers/formats.ts";
+import { rowFormats } from "../printers/table.ts";
+
+const STATUS: Formats<BboltStatus> = {
+  ...rowFormats<BboltStatus, BboltStatus>(
+    (status) => [status],
+    [
+      ["HASH", ({ hash }) => hash.toString(16)],
+      ["REVISION", ({ revision }) => revision],
+      ["TOTAL KEYS", ({ totalKey }) => totalKey],
+      ["TOTAL SIZE", ({ totalSize }) => humanBytes(totalSize)],
+    ],
+  ),
+  json: (status) => JSON.stringify(status),
+  fields: ({ hash, revision, totalKey, totalSize }) => [
+    field("Hash", hash),
+    field("Revision", revision),
+    field("Keys", totalKey),
+    field("Size", totalSize),
+  ],
+};
 
 export const snapshotStatus = command({
   usage: "status <filename>",
   more: `Columns: hash, revision, number of keys, size. Reads the whole file and reports damage.
   Only 'snapshot restore' verifies the trailing checksum.`,
-  async run(session, args) {
+  run(session, args) {
     const path = singleArgument(args, "snapshot status requires exactly one argument");
-    const print = await session.printer();
     const reader = BboltReader.open(path);
     try {
-      write(print("snapshotStatus", bboltStatus(reader)));
+      session.print(STATUS, bboltStatus(reader));
     } finally {
       reader.close();
     }

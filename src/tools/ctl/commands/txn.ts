@@ -1,19 +1,21 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
-import { boolean, withShort } from "#lib/flags/flags.ts";
+import { boolean, type FlagTable, withShort } from "#lib/flags/flags.ts";
+import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { FlagError } from "../command-line/etcdctl-dialect.ts";
+import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { readCompare } from "../compare.ts";
 import { ExitCode, Failure, refuse } from "../exit.ts";
 import { inputLines } from "../input.ts";
 import { write } from "../output.ts";
+import { TXN } from "../printers/keys.ts";
 import { NO_TIMEOUT } from "../session.ts";
 import { splitWords } from "../split-words.ts";
-import { readDel } from "./del.ts";
-import { readGet } from "./get.ts";
-import { readPut } from "./put.ts";
+import { DEL_FLAGS, delRequest } from "./del.ts";
+import { GET_FLAGS, getRequest } from "./get.ts";
+import { PUT_FLAGS, putRequest } from "./put.ts";
 
 const MORE = `Reads three lists from standard input: comparisons, requests on success, and requests on failure.
   End each list with an empty line. A comparison looks like \`value("KEY") = "TEXT"\`.
@@ -26,7 +28,7 @@ export const txn = command({
   flags: { interactive: withShort("i", boolean("prompt for each list")) },
   async run(session, args, { interactive }) {
     if (args.length > 0) refuse("txn command does not accept argument");
-    const { client, show } = await session.connect();
+    await session.client();
     const lines = inputLines();
     const prompt = (text: string): void => {
       if (interactive) write(`${text}\n`);
@@ -38,8 +40,7 @@ export const txn = command({
     prompt("failure requests (get, put, del):");
     const failure = await untilEmpty(lines, readOperation);
     await lines.return();
-    const response = await client.call(KV.Txn, { compare, success, failure }, NO_TIMEOUT);
-    show("txn", { response });
+    await session.callAndPrint(KV.Txn, { compare, success, failure }, TXN, NO_TIMEOUT);
   },
 });
 
@@ -52,32 +53,28 @@ async function untilEmpty<T extends Compare | RequestOp>(
   for (;;) {
     const { done, value } = await lines.next();
     if (done === true)
-      throw new Failure(ExitCode.invalidInput, "EOF", {
-        hint: "each of the three lists ends with an empty line",
-      });
+      throw new Failure(ExitCode.invalidInput, "EOF", "each of the three lists ends with an empty line");
     const line = value.trim();
     if (line === "") return all;
     all.push(await read(line));
   }
 }
 
-const VERBS: Readonly<Record<string, (argv: readonly string[]) => Promise<RequestOp> | RequestOp>> = {
-  get: (argv) => newRequestOp({ requestRange: readGet(argv) }),
-  put: async (argv) => newRequestOp({ requestPut: await readPut(argv) }),
-  del: (argv) => newRequestOp({ requestDeleteRange: readDel(argv) }),
-};
-
 /** @throws Failure */
 async function readOperation(line: string): Promise<RequestOp> {
   const [verb = "", ...argv] = splitWords(line);
   if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
-  const read = Object.hasOwn(VERBS, verb) ? VERBS[verb] : undefined;
-  const invalid = (hint: string): Failure =>
-    new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, { hint });
-  if (read === undefined) throw invalid(`${quoted(verb)} is not one of get, put, del`);
+  const invalid = (hint: string) => new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, hint);
+  const read = <F extends FlagTable>(flags: F) => {
+    const { args, given } = readFlags(flags, argv);
+    return [args, valuesOf(flags, given)] as const;
+  };
   try {
-    return await read(argv);
+    if (verb === "get") return newRequestOp({ requestRange: getRequest(...read(GET_FLAGS)) });
+    if (verb === "put") return newRequestOp({ requestPut: await putRequest(...read(PUT_FLAGS)) });
+    if (verb === "del") return newRequestOp({ requestDeleteRange: delRequest(...read(DEL_FLAGS)) });
   } catch (error) {
     throw error instanceof FlagError ? invalid(error.message) : error;
   }
+  throw invalid(`${quoted(verb)} is not one of get, put, del`);
 }

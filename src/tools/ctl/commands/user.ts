@@ -1,13 +1,19 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 
 import { boolean, text } from "#lib/flags/flags.ts";
-import { Auth, newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "#wire/proto/gen/rpc.ts";
+import {
+  Auth,
+  type AuthUserListResponse,
+  newAuthUserAddRequest,
+  newAuthUserChangePasswordRequest,
+} from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { readCredentials } from "../connection/credentials.ts";
 import { refuse, singleArgument } from "../exit.ts";
-import { nextLine, promptPassword } from "../input.ts";
+import { nextLine, promptPassword, readCredentials } from "../input.ts";
 import { write } from "../output.ts";
+import { confirmation, responseFormats } from "../printers/formats.ts";
 import { NO_TIMEOUT } from "../session.ts";
+import { showRole } from "./role.ts";
 
 const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);
 
@@ -25,9 +31,8 @@ export const userAdd = command({
         ? { name, password: noPassword ? "" : newUserPassword }
         : await readCredentials(name, () => passwordOf(name, interactive));
     if (user === "" && name !== "") refuse("empty user name is not allowed");
-    const { client, show } = await session.connect();
     const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
-    show("userAdd", { response: await client.call(Auth.UserAdd, request, NO_TIMEOUT), user });
+    await session.callAndPrint(Auth.UserAdd, request, confirmation(`User ${user} created`), NO_TIMEOUT);
   },
 });
 
@@ -35,8 +40,12 @@ export const userDelete = command({
   usage: "delete <user name>",
   async run(session, args) {
     const user = singleArgument(args, "user delete command requires user name as its argument");
-    const { client, show } = await session.connect();
-    show("userDelete", { response: await client.call(Auth.UserDelete, { name: user }, NO_TIMEOUT), user });
+    await session.callAndPrint(
+      Auth.UserDelete,
+      { name: user },
+      confirmation(`User ${user} deleted`),
+      NO_TIMEOUT,
+    );
   },
 });
 
@@ -45,16 +54,17 @@ export const userGet = command({
   flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
     const user = singleArgument(args, "user get command requires user name as its argument");
-    const { client, show } = await session.connect();
-    const response = await client.call(Auth.UserGet, { name: user }, NO_TIMEOUT);
+    const response = await session.call(Auth.UserGet, { name: user }, NO_TIMEOUT);
     if (!detail) {
-      show("userGet", { response, user });
+      const simple = (): string =>
+        `User: ${user}\nRoles:${response.roles.map((role) => ` ${role}`).join("")}\n`;
+      session.print(responseFormats(Auth.UserGet, { simple }), response);
       return;
     }
     write(`User: ${user}\n`);
     for (const role of response.roles) {
       write("\n");
-      show("roleGet", { response: await client.call(Auth.RoleGet, { role }, NO_TIMEOUT), role });
+      await showRole(session, role);
     }
   },
 });
@@ -63,8 +73,8 @@ export const userList = command({
   usage: "list",
   async run(session, args) {
     if (args.length > 0) refuse("user list command requires no arguments");
-    const { client, show } = await session.connect();
-    show("userList", { response: await client.call(Auth.UserList, {}, NO_TIMEOUT) });
+    const simple = ({ users }: AuthUserListResponse): string => users.map((user) => `${user}\n`).join("");
+    await session.callAndPrint(Auth.UserList, {}, { simple }, NO_TIMEOUT);
   },
 });
 
@@ -74,9 +84,13 @@ export const userPasswd = command({
   async run(session, args, { interactive }) {
     const name = singleArgument(args, "user passwd command requires user name as its argument");
     const password = await passwordOf(name, interactive);
-    const { client, show } = await session.connect();
     const request = newAuthUserChangePasswordRequest({ name, password });
-    show("userPasswd", { response: await client.call(Auth.UserChangePassword, request, NO_TIMEOUT) });
+    await session.callAndPrint(
+      Auth.UserChangePassword,
+      request,
+      confirmation("Password updated"),
+      NO_TIMEOUT,
+    );
   },
 });
 
@@ -85,12 +99,8 @@ export const userGrantRole = command({
   async run(session, args) {
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
-    const { client, show } = await session.connect();
-    show("userGrantRole", {
-      response: await client.call(Auth.UserGrantRole, { user, role }, NO_TIMEOUT),
-      user,
-      role,
-    });
+    const formats = confirmation(`Role ${role} is granted to user ${user}`);
+    await session.callAndPrint(Auth.UserGrantRole, { user, role }, formats, NO_TIMEOUT);
   },
 });
 
@@ -99,9 +109,8 @@ export const userRevokeRole = command({
   async run(session, args) {
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");
-    const { client, show } = await session.connect();
-    const response = await client.call(Auth.UserRevokeRole, { name: user, role }, NO_TIMEOUT);
-    show("userRevokeRole", { response, user, role });
+    const formats = confirmation(`Role ${role} is revoked from user ${user}`);
+    await session.callAndPrint(Auth.UserRevokeRole, { name: user, role }, formats, NO_TIMEOUT);
   },
 });
 

@@ -5,8 +5,7 @@ import { write } from "../output.ts";
 
 export const version = command({
   usage: "version",
-  // oxlint-disable-next-line require-await -- commands are async
-  async run() {
+  run() {
     const api = ETCD_VERSION.split(".").slice(0, 2).join(".");
     write(`etcdctl version: ${ETCD_VERSION}\nAPI version: ${api}\n`);
   },

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { RefusedError } from "#lib/errors.ts";
-import { boolean, type Flag, integer, list } from "#lib/flags/flags.ts";
+import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { decoded } from "#node/storage/wal/contents.ts";
 import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#node/storage/wal/describe.ts";
@@ -27,17 +27,13 @@ export const walDump = command({
     "start-index": integer("skip entries before this index", 0, 0, Number.MAX_SAFE_INTEGER),
     "entry-type": list("print only entries of these types: conf, empty, v2, v3, unreadable", {
       each: parseKind,
-    }) satisfies Flag<readonly EntryKind[]>,
+    }),
     full: boolean("do not truncate long values"),
   },
   async run(_session, args, values) {
     const given = singleArgument(args, "wal dump requires exactly one argument");
     const directory = findLog(given);
-    const kinds: ReadonlySet<EntryKind> = new Set(
-      values.entryType.length === 0 ? ENTRY_KINDS : values.entryType,
-    );
     const valueChars = values.full ? Number.POSITIVE_INFINITY : VALUE_CHARS;
-    const output = new Output();
     const isFiltered = values.entryType.length > 0;
     const records = readRecords(
       directory,
@@ -46,31 +42,27 @@ export const walDump = command({
     let path = "";
     let lastIndex = 0;
     let shown = 0;
-    try {
-      for (;;) {
-        const step = records.next();
-        if (step.done === true) {
-          await output.line(describeEnd(step.value, shown));
-          if (step.value.torn) throw new Failure(EXIT_TORN, "");
-          return;
-        }
-        const record = step.value;
-        if (record.path !== path) await output.line(`segment   ${record.path}`);
-        ({ path } = record);
-        if (record.type !== RecordType.entry) {
-          if (!isFiltered) await output.line(decoded(record, () => describeRecord(record)));
-          continue;
-        }
-        const described = describeEntry(decoded(record, decodeEntry), valueChars);
-        const { index } = described.entry;
-        const replaced = index <= lastIndex ? ` (replaces ${index} to ${lastIndex})` : "";
-        lastIndex = index;
-        if (index < values.startIndex || !kinds.has(described.kind)) continue;
-        shown += 1;
-        await output.line(`${described.text}${replaced}`);
+    for (;;) {
+      const step = records.next();
+      if (step.done === true) {
+        await printLine(describeEnd(step.value, shown));
+        if (step.value.torn) throw new Failure(EXIT_TORN, "");
+        return;
       }
-    } finally {
-      await output.flush();
+      const record = step.value;
+      if (record.path !== path) await printLine(`segment   ${record.path}`);
+      ({ path } = record);
+      if (record.type !== RecordType.entry) {
+        if (!isFiltered) await printLine(decoded(record, () => describeRecord(record)));
+        continue;
+      }
+      const described = describeEntry(decoded(record, decodeEntry), valueChars);
+      const { index } = described.entry;
+      const replaced = index <= lastIndex ? ` (replaces ${index} to ${lastIndex})` : "";
+      lastIndex = index;
+      if (index < values.startIndex || (isFiltered && !values.entryType.includes(described.kind))) continue;
+      shown += 1;
+      await printLine(`${described.text}${replaced}`);
     }
   },
 });
@@ -103,19 +95,7 @@ function parseKind(text: string): EntryKind {
   return kind;
 }
 
-/** Buffered standard output that respects backpressure. */
-class Output {
-  static readonly #chars = 64 * 1024;
-  #buffer = "";
-
-  async line(text: string): Promise<void> {
-    this.#buffer += `${text}\n`;
-    if (this.#buffer.length >= Output.#chars) await this.flush();
-  }
-
-  async flush(): Promise<void> {
-    const text = this.#buffer;
-    this.#buffer = "";
-    if (!process.stdout.write(text)) await once(process.stdout, "drain");
-  }
+/** Respects backpressure, because a log can be larger than the memory. */
+async function printLine(text: string): Promise<void> {
+  if (!process.stdout.write(`${text}\n`)) await once(process.stdout, "drain");
 }

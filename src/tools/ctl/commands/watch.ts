@@ -6,7 +6,7 @@ import { boolean, type FlagValues, withShort } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { quoted } from "#lib/go/quote.ts";
-import { EventType } from "#wire/proto/gen/kv.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { decoded } from "#wire/proto/wire.ts";
 import { command } from "../command.ts";
@@ -15,9 +15,10 @@ import { ExitCode, Failure, refuse } from "../exit.ts";
 import { inputLines } from "../input.ts";
 import { parseKeyRange } from "../key-range.ts";
 import { write } from "../output.ts";
+import { eventName, WATCH } from "../printers/keys.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import { runProgram } from "../run-program.ts";
-import type { Connected, Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 
 const FLAGS = {
@@ -38,14 +39,9 @@ export const watch = command({
   You can also set the range with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.`,
   flags: FLAGS,
   async run(session, args, flags, afterDashes) {
-    if (flags.interactive) {
-      await interactive(session);
-      return;
-    }
+    if (flags.interactive) return interactive(session);
     const [keys, program] = split(session, args, afterDashes);
-    const connected = await session.connect();
-    const watcher = createWatcher(connected, keys, flags);
-    await follow(session, connected, watcher, program);
+    await follow(session, createWatcher(await session.client(), keys, flags), program);
     throw new Failure(ExitCode.interrupted, "watch is canceled by the server");
   },
 });
@@ -71,7 +67,7 @@ function split(
 }
 
 /** @throws Failure */
-function createWatcher({ client }: Connected, keys: readonly string[], flags: Values): ResumingWatch {
+function createWatcher(client: GrpcClient, keys: readonly string[], flags: Values): ResumingWatch {
   if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
   const { key, rangeEnd } = parseKeyRange(keys, { prefix: flags.prefix, fromKey: false });
   return new ResumingWatch(client, {
@@ -84,17 +80,12 @@ function createWatcher({ client }: Connected, keys: readonly string[], flags: Va
   });
 }
 
-async function follow(
-  session: Session,
-  { show }: Connected,
-  watcher: ResumingWatch,
-  program: readonly string[],
-): Promise<void> {
+async function follow(session: Session, watcher: ResumingWatch, program: readonly string[]): Promise<void> {
   for await (const response of watcher.responses()) {
     const { canceled, events, header } = response;
     if (canceled) process.stderr.write(`watch was canceled (${cancelReasonOf(response)})\n`);
     else if (events.length === 0) write(`progress notify: ${header?.revision ?? 0}\n`);
-    show("watch", { response });
+    session.print(WATCH, response);
     if (program.length > 0) await runForEach(session, response, program);
   }
 }
@@ -110,7 +101,7 @@ async function runForEach(
     const failed = await runProgram(program, {
       ...environment,
       ETCD_WATCH_REVISION: String(header?.revision ?? 0),
-      ETCD_WATCH_EVENT_TYPE: quoted(type === EventType.delete ? "DELETE" : "PUT"),
+      ETCD_WATCH_EVENT_TYPE: quoted(eventName(type)),
       ETCD_WATCH_KEY: quoted(textOfRaw(key)),
       ETCD_WATCH_VALUE: quoted(textOfRaw(value)),
     });
@@ -123,7 +114,7 @@ async function runForEach(
 
 /** Starts a concurrent watch for each input line, until the input ends. */
 async function interactive(session: Session): Promise<never> {
-  const connected = await session.connect();
+  const client = await session.client();
   const watchers: ResumingWatch[] = [];
   const printInvalid = (line: string, why: string): void => {
     process.stderr.write(`Invalid command ${line} (${why})\n`);
@@ -141,9 +132,9 @@ async function interactive(session: Session): Promise<never> {
       else {
         const [keys, program, flags] = readWatch(session, argv);
         try {
-          const watcher = createWatcher(connected, keys, flags);
+          const watcher = createWatcher(client, keys, flags);
           watchers.push(watcher);
-          follow(session, connected, watcher, program).catch(failure.reject);
+          follow(session, watcher, program).catch(failure.reject);
         } catch (error) {
           printInvalid(line, messageOf(error));
         }

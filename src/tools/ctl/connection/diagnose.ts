@@ -10,25 +10,11 @@ const PROBE_TIMEOUT_MS = 1000;
 const CA_FLAG = "--cacert=FILE";
 const CERTIFICATE_FLAGS = "--cert=FILE --key=FILE";
 
-export interface DiagnoseEndpointOptions {
-  readonly tls: ClientTls;
-  readonly environment: Environment;
-}
-
-/** @param otherwise The hint for reachable endpoints. @returns the distinct hints, one per line. */
-export async function diagnoseAll(
-  urls: readonly string[],
-  options: DiagnoseEndpointOptions,
-  otherwise: string | undefined,
-): Promise<string> {
-  const found = await Promise.all(urls.map(async (url) => diagnose(url, options)));
-  return [...new Set(found.flatMap((each) => each ?? otherwise ?? []))].join("\nhint: ");
-}
-
 /** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it may be a member. */
 export async function diagnose(
   url: string,
-  { tls, environment }: DiagnoseEndpointOptions,
+  tls: ClientTls,
+  environment: Environment,
 ): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   if (scheme.startsWith("http") && target.includes("/"))

@@ -1,29 +1,27 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
 import { tokenService } from "#client/http/token-service.ts";
+import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { readV2 } from "#client/v2/requests.ts";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { hasCode, messageOf } from "#lib/errors.ts";
 import { quoted } from "#lib/go/quote.ts";
 import { nameServerAdvice } from "#lib/resolver.ts";
+import { getMembers } from "#node/peer/cluster-http.ts";
 import { clientServices } from "#wire/client/client-services.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { ExitCode, Failure } from "../exit.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { ExitCode, Failure, textOf } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 
-/** @throws Failure */
+/** @returns client URLs. The list is empty if `--insecure-discovery=false` rules out all records. @throws Failure */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
     return await (values.discovery === "" ? bySrv(values) : byToken(values));
   } catch (error) {
-    if (error instanceof EnvironmentError || error instanceof RefusedError)
-      throw new Failure(ExitCode.error, error.message, {
-        hint: error.code === "srv_lookup" ? nameServerAdvice() : "set --endpoints=HOST:PORT",
-      });
-    throw error;
+    const hint = hasCode(error, "srv_lookup") ? nameServerAdvice() : "set --endpoints=HOST:PORT";
+    throw new Failure(ExitCode.error, textOf(error), hint);
   }
 }
 
-/** @throws EnvironmentError srv_lookup */
 async function bySrv(values: GlobalValues): Promise<readonly string[]> {
   const found = await clientServices(values.discoverySrv, values.discoverySrvName);
   return found.flatMap((url) => {
@@ -39,28 +37,22 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { url, http } = tokenService(discovery, { caFile, certFile, keyFile });
   const result = await readV2({ url, http, timeoutMs });
   if (result.type === "unavailable" && result.error !== undefined) throw result.error;
-  if (result.type !== "listing")
-    throw new Failure(ExitCode.error, `no cluster found at ${url.href}`, {
-      hint: "reason" in result ? result.reason : "use the discovery URL that the members were started with",
-    });
-  const peers = result.members.flatMap(({ value }) =>
-    value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
-  );
+  if (result.type !== "listing") {
+    const why =
+      "reason" in result ? result.reason : "use the discovery URL that the members were started with";
+    throw new Failure(ExitCode.error, `no cluster found at ${url.href}: ${why}`);
+  }
+  const { options: tls } = openTlsFiles({ caFile, certFile, keyFile });
   const failures: string[] = [];
-  for (const peer of peers) {
+  for (const peer of result.members.flatMap(({ value }) => readMemberValue(value))) {
     try {
-      const members = await http.request(new ZonedUrl("/members", new ZonedUrl(peer)), {
-        method: "GET",
-        timeoutMs,
-      });
-      const urls = (
-        JSON.parse(members.body) as readonly Partial<Record<"clientURLs", readonly string[]>>[]
-      ).flatMap(({ clientURLs = [] }) => clientURLs);
+      const { members } = await getMembers(peer.url, { tls, timeoutMs });
+      const urls = members.flatMap(({ clientUrls }) => clientUrls);
       if (urls.length > 0) return urls;
     } catch (error) {
       failures.push(messageOf(error));
     }
   }
-  const hint = peers.length === 0 ? "no member has registered there yet" : failures.join("; ");
-  throw new Failure(ExitCode.error, `no member of ${url.href} reported its client URLs`, { hint });
+  const why = failures.join("; ") || "no member has started yet";
+  throw new Failure(ExitCode.error, `no member of ${url.href} reported its client URLs: ${why}`);
 }

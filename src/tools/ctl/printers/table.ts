@@ -1,10 +1,8 @@
 /**
  * Tables with centered headings and right-aligned, wrapped cells. Source: etcd
- * `etcdctl/ctlv3/command/printer_table.go`; github.com/olekukonko/tablewriter. Pure.
+ * `etcdctl/ctlv3/command/printer_table.go`; github.com/olekukonko/tablewriter.
  */
-import type { OutputStyle } from "./output-style.ts";
-import type { Formatters } from "./results.ts";
-import { ROWS } from "./rows.ts";
+import type { Formats } from "./formats.ts";
 
 /** Longer cells are wrapped at spaces. */
 const CELL_WIDTH = 30;
@@ -13,14 +11,24 @@ const CELL_WIDTH = 30;
 const ASCII = { top: "+++", middle: "+++", bottom: "+++", dash: "-", bar: "|" };
 const BOX = { top: "┌┬┐", middle: "├┼┤", bottom: "└┴┘", dash: "─", bar: "│" };
 
-export function table({ outputVersion }: OutputStyle): Formatters {
-  const border = outputVersion === "3.7" ? BOX : ASCII;
-  return Object.fromEntries(
-    Object.entries(ROWS).map(([kind, { headings, cells }]) => [
-      kind,
-      (result: never) => draw(headings, cells(result), border),
-    ]),
-  );
+/** A heading, and the function that fills its cell in each row. */
+export type Column<T> = readonly [heading: string, cell: (row: T) => string | number | boolean];
+
+/** The two formats of a list. The simple one has a comma-separated line for each row. */
+export function rowFormats<R, T>(
+  rowsOf: (result: R) => readonly T[],
+  columns: readonly Column<T>[],
+): Formats<R> {
+  const headings = columns.map(([heading]) => heading);
+  const cells = (result: R) => rowsOf(result).map((row) => columns.map(([, cell]) => String(cell(row))));
+  return {
+    simple: (result) =>
+      cells(result)
+        .map((row) => `${row.join(", ")}\n`)
+        .join(""),
+    table: (result, { outputVersion }) =>
+      draw(headings, cells(result), outputVersion === "3.7" ? BOX : ASCII),
+  };
 }
 
 function draw(

@@ -1,6 +1,6 @@
 /** Checks that a stopped member's database can be opened and belongs with its log. It only reads. */
 
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
@@ -9,10 +9,8 @@ import { checkEtcdData, refuseTwoLogs } from "#node/member/data/data-checks.ts";
 import { type DataPaths, dataPaths } from "#node/member/data/data-paths.ts";
 import { newestSupported } from "#node/membership/presented-version.ts";
 import { inspectBbolt } from "#node/storage/backend/open-backend.ts";
-import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { readContents } from "#node/storage/wal/contents.ts";
-import { validMarks } from "#node/storage/wal/wal.ts";
-import type { Snapshot } from "#raft/message.ts";
+import { newestSnapshot } from "#tools/newest-snapshot.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
@@ -68,19 +66,4 @@ function* tryLog(paths: DataPaths, program: Launch["program"], newestVersion: st
     if (code !== "version_too_low" || program === "quorate")
       yield error(code, message, "back up the data directory, then follow the advice in the message");
   }
-}
-
-/** Skips damaged files as a start does, but without renaming them. */
-function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
-  const marks = validMarks(wal);
-  for (const path of filesEnding(".snap", snapshots).toSorted().toReversed()) {
-    try {
-      const snapshot = decodeSnapFile(readFileSync(path));
-      if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term))
-        return snapshot;
-    } catch {
-      // An older snapshot may do.
-    }
-  }
-  return undefined;
 }

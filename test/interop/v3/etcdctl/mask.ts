@@ -64,10 +64,9 @@ export class Masks {
     const readings = [BigInt(`0x${word}`), ...(/^\d+$/.test(word) ? [BigInt(word)] : [])];
     const known = this.#ids.find(({ id }) => readings.includes(id));
     if (known !== undefined) return known.name;
-    // A hexadecimal ID has at most 16 digits, so a longer one is decimal.
-    const id = word.length > 16 ? BigInt(word) : BigInt(`0x${word}`);
-    const name = `ID${this.#ids.length + 1}`;
-    this.#ids.push({ name, id });
+    // A short word of digits may be decimal or hexadecimal, so both readings get the name.
+    const name = `ID${new Set(this.#ids.map((each) => each.name)).size + 1}`;
+    this.#ids.push(...readings.map((id) => ({ name, id })));
     return name;
   }
 }

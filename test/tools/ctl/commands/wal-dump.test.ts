@@ -105,6 +105,6 @@ test("wal dump --help explains the exit codes", async () => {
   const { code, stdout } = await dump("--help");
   expect(code).toBe(0);
   expect(stdout).toMatch(
-    /quorate ctl wal dump \[options\] <directory>[\s\S]*3 if only the last write is incomplete[\s\S]*--start-index=0/,
+    /quorate ctl wal dump \[options\] <directory>[\s\S]*3 if only the last write is incomplete[\s\S]*--start-index N/,
   );
 });

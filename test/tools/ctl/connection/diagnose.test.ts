@@ -8,15 +8,10 @@ import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { freePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { diagnose } from "#tools/ctl/connection/diagnose.ts";
-import { type ClientTlsFlags, openTls } from "#tools/ctl/connection/tls.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 
-const NO_FILES: ClientTlsFlags = {
-  cert: "",
-  key: "",
-  cacert: "",
-  insecureSkipTlsVerify: false,
-  serverName: "",
-};
+const PLAIN = openTlsFiles(NO_TLS);
 
 // A probe gives up after one second, which a busy machine can exceed.
 beforeEach(() => stopClock("setTimeout", "clearTimeout"));
@@ -25,14 +20,14 @@ beforeEach(() => stopClock("setTimeout", "clearTimeout"));
 async function told(
   scheme: string,
   server: Server,
-  files: Partial<ClientTlsFlags> = {},
+  { cacert = "", insecureSkipTlsVerify = false } = {},
 ): Promise<string | undefined> {
   server.on("connection", (socket: Socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => void server.close());
   const here = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const tls = await openTls({ ...NO_FILES, ...files });
-  return (await diagnose(`${scheme}://${here}`, { tls, environment: {} }))?.replaceAll(here, "HERE");
+  const tls = openTlsFiles({ ...NO_TLS, caFile: cacert }, insecureSkipTlsVerify);
+  return (await diagnose(`${scheme}://${here}`, tls, {}))?.replaceAll(here, "HERE");
 }
 
 const answering = (answer: string): Server =>
@@ -59,8 +54,9 @@ test.for([
 
 test("ctl's hint says that nothing listens on a closed port", async () => {
   const port = await freePort();
-  const asked = { tls: await openTls(NO_FILES), environment: {} };
-  expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
+  expect(await diagnose(`http://127.0.0.1:${port}`, PLAIN, {})).toContain(
+    `nothing listens on 127.0.0.1:${port}`,
+  );
 });
 
 test("ctl's hint reports a server that accepts connections but does not respond", async () => {
@@ -69,14 +65,14 @@ test("ctl's hint reports a server that accepts connections but does not respond"
 });
 
 test("ctl's hint names the flag for a discovery URL that was given as an endpoint", async () => {
-  const asked = { tls: await openTls(NO_FILES), environment: {} };
-  expect(await diagnose("http://127.0.0.1:8087/0123abcd", asked)).toContain("with --discovery instead");
+  expect(await diagnose("http://127.0.0.1:8087/0123abcd", PLAIN, {})).toContain("with --discovery instead");
 });
 
 test("ctl's hint names the proxy from HTTPS_PROXY", async () => {
   const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
-  const asked = { tls: await openTls(NO_FILES), environment };
-  expect(await diagnose("http://10.0.0.1:2379", asked)).toContain("the proxy proxy.example:3128");
+  expect(await diagnose("http://10.0.0.1:2379", PLAIN, environment)).toContain(
+    "the proxy proxy.example:3128",
+  );
 });
 
 test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration", async () => {

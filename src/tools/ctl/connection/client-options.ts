@@ -1,0 +1,74 @@
+/** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
+
+import { useNameServers } from "#lib/resolver.ts";
+import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
+import { acceptingName } from "#wire/pki/client-tls.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { ExitCode, Failure, refuse, textOf } from "../exit.ts";
+import type { GlobalValues } from "../global-flags.ts";
+import { promptPassword, readCredentials } from "../input.ts";
+
+export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
+
+/** Discovers the endpoints and prompts for the password, if the flags ask for it. @throws Failure */
+export async function clientOptions(
+  values: GlobalValues,
+  given: ReadonlySet<string>,
+): Promise<ClientOptions> {
+  const { cert, key, cacert, authJwtToken, maxRequestBytes, maxRecvBytes } = values;
+  for (const name of ["cert", "key", "cacert"] as const)
+    if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
+  if (authJwtToken !== "" && values.user !== "")
+    refuse("--auth-jwt-token and --user cannot be set at the same time, choose one");
+  if (!/^[ -~]*$/.test(authJwtToken))
+    refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
+  useNameServers(values.nameServer);
+  return {
+    endpoints: await endpointsOf(values),
+    isSecure: !values.insecureTransport || [cert, key, cacert].some((file) => file !== ""),
+    tls: openTls(values),
+    keepalive: { intervalMs: values.keepaliveTime, timeoutMs: values.keepaliveTimeout },
+    user: await userOf(values),
+    token: authJwtToken || undefined,
+    ...(maxRequestBytes > 0 && { sendBytesMax: maxRequestBytes }),
+    ...(maxRecvBytes > 0 && { receiveBytesMax: maxRecvBytes }),
+  };
+}
+
+async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {
+  const isDiscovered = values.discoverySrv !== "" || values.discovery !== "";
+  const found = isDiscovered ? await (await import("./endpoint-discovery.ts")).discoverEndpoints(values) : [];
+  const endpoints = (found.length > 0 ? found : values.endpoints).map((each) => each.trim()).filter(Boolean);
+  if (endpoints.length > 0) return endpoints;
+  throw new Failure(
+    ExitCode.badConnection,
+    "etcdclient: no available endpoints",
+    "set --endpoints=HOST:PORT",
+  );
+}
+
+function openTls(values: GlobalValues): ClientTls {
+  const { cert, key, cacert, discoverySrv } = values;
+  if ((cert === "") !== (key === ""))
+    refuse(
+      `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
+      "--cert and --key must be set together",
+    );
+  try {
+    const tls = openTlsFiles({ caFile: cacert, certFile: cert, keyFile: key }, values.insecureSkipTlsVerify);
+    return values.insecureDiscovery || discoverySrv === "" ? tls : acceptingName(discoverySrv, tls);
+  } catch (error) {
+    return refuse(textOf(error));
+  }
+}
+
+/** Like etcd's client, skips authentication without a password: a certificate may identify the user. */
+async function userOf({ user, password }: GlobalValues): Promise<GrpcClientOptions["user"]> {
+  if (user === "") return undefined;
+  const credentials =
+    password === ""
+      ? await readCredentials(user, () => promptPassword("Password: "))
+      : { name: user, password };
+  return credentials.password === "" ? undefined : credentials;
+}

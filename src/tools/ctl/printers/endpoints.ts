@@ -1,0 +1,140 @@
+/** The formats of the `endpoint` commands, which have a row for each endpoint. */
+
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { goString } from "#lib/go/json.ts";
+import { quoted } from "#lib/go/quote.ts";
+import type { HashKVResponse, StatusResponse } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { END_OF_ITEM, field, header } from "./fields.ts";
+import type { Formats } from "./formats.ts";
+import { list, message, object } from "./json.ts";
+import { type Column, rowFormats } from "./table.ts";
+
+export type EndpointResult<R> = R & { readonly endpoint: string };
+
+export interface EndpointHealth {
+  readonly endpoint: string;
+  /** The response time, or empty if the client could not be opened. */
+  readonly took: string;
+  /** Empty if the endpoint is healthy. */
+  readonly error: string;
+}
+
+function endpointRows<R>(columns: readonly Column<R>[]): Formats<readonly EndpointResult<R>[]> {
+  return rowFormats((all) => all, [["ENDPOINT", ({ endpoint }) => endpoint], ...columns]);
+}
+
+export const HEALTH: Formats<readonly EndpointHealth[]> = {
+  ...endpointRows<EndpointHealth>([
+    ["HEALTH", ({ error }) => error === ""],
+    ["TOOK", ({ took }) => took],
+    ["ERROR", ({ error }) => error],
+  ]),
+  simple: (all) =>
+    all
+      .filter(({ error }) => error === "")
+      .map(
+        ({ endpoint, took }) => `${endpoint} is healthy: successfully committed proposal: took = ${took}\n`,
+      )
+      .join(""),
+  json: (all) =>
+    list(
+      all.map(({ endpoint, took, error }) =>
+        object({
+          endpoint: goString(endpoint),
+          health: error === "",
+          took: goString(took),
+          ...(error !== "" && { error: goString(error) }),
+        }),
+      ),
+    ),
+  fields: (all) =>
+    all.flatMap(({ endpoint, took, error }) => [
+      field("Endpoint", quoted(endpoint)),
+      field("Health", error === ""),
+      field("Took", took),
+      field("Error", error),
+      END_OF_ITEM,
+    ]),
+};
+
+/** @param is36 Adds the fields that etcdctl 3.6 introduced. */
+export function statusFormats(is36: boolean): Formats<readonly EndpointResult<StatusResponse>[]> {
+  const since36 = <T>(...parts: T[]): T[] => (is36 ? parts : []);
+  const unset = is36 ? {} : { storageVersion: "", dbSizeQuota: 0, downgradeInfo: undefined };
+  return {
+    ...endpointRows<StatusResponse>([
+      ["ID", (status) => formatId(status.header?.memberId ?? 0n)],
+      ["VERSION", ({ version }) => version],
+      ...since36<Column<StatusResponse>>(["STORAGE VERSION", ({ storageVersion }) => storageVersion]),
+      ["DB SIZE", ({ dbSize }) => humanBytes(dbSize)],
+      ...since36<Column<StatusResponse>>(
+        ["IN USE", ({ dbSizeInUse }) => humanBytes(dbSizeInUse)],
+        ["PERCENTAGE NOT IN USE", (status) => `${unusedPercent(status)}%`],
+        // etcdctl reads the negative value of a disabled quota as unsigned.
+        ["QUOTA", ({ dbSizeQuota }) => humanBytes(dbSizeQuota < 0 ? 2 ** 64 : dbSizeQuota)],
+      ),
+      ["IS LEADER", (status) => status.leader === status.header?.memberId],
+      ["IS LEARNER", ({ isLearner }) => isLearner],
+      ["RAFT TERM", ({ raftTerm }) => raftTerm],
+      ["RAFT INDEX", ({ raftIndex }) => raftIndex],
+      ["RAFT APPLIED INDEX", ({ raftAppliedIndex }) => raftAppliedIndex],
+      ["ERRORS", ({ errors }) => errors.join(", ")],
+      ...since36<Column<StatusResponse>>(
+        ["DOWNGRADE TARGET VERSION", ({ downgradeInfo }) => downgradeInfo?.targetVersion ?? ""],
+        ["DOWNGRADE ENABLED", ({ downgradeInfo }) => downgradeInfo?.enabled ?? false],
+      ),
+    ]),
+    json: (all) => byEndpoint(all, "Status", unset),
+    fields: (all) =>
+      all.flatMap((status) => [
+        ...header(status),
+        field("Version", quoted(status.version)),
+        ...since36(field("StorageVersion", quoted(status.storageVersion))),
+        field("DBSize", status.dbSize),
+        ...since36(field("DBSizeInUse", status.dbSizeInUse), field("DBSizeQuota", status.dbSizeQuota)),
+        field("Leader", status.leader),
+        field("IsLearner", status.isLearner),
+        field("RaftIndex", status.raftIndex),
+        field("RaftTerm", status.raftTerm),
+        field("RaftAppliedIndex", status.raftAppliedIndex),
+        field("Errors", `[${status.errors.join(" ")}]`),
+        field("Endpoint", quoted(status.endpoint)),
+        ...since36(
+          field("DowngradeTargetVersion", quoted(status.downgradeInfo?.targetVersion ?? "")),
+          field("DowngradeEnabled", status.downgradeInfo?.enabled ?? false),
+        ),
+        END_OF_ITEM,
+      ]),
+  };
+}
+
+const unusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
+  dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
+
+/** @param is36 Adds the revision of the hash, which etcdctl 3.6 introduced. */
+export function hashFormats(is36: boolean): Formats<readonly EndpointResult<HashKVResponse>[]> {
+  const revision: Column<HashKVResponse> = ["HASH REVISION", ({ hashRevision }) => hashRevision];
+  return {
+    ...endpointRows<HashKVResponse>([["HASH", ({ hash }) => hash], ...(is36 ? [revision] : [])]),
+    json: (all) => byEndpoint(all, "HashKV", is36 ? {} : { hashRevision: 0 }),
+    fields: (all) =>
+      all.flatMap((each) => [
+        ...header(each),
+        field("Endpoint", quoted(each.endpoint)),
+        field("Hash", each.hash),
+        is36 ? field("HashRevision", each.hashRevision) : "",
+        END_OF_ITEM,
+      ]),
+  };
+}
+
+/** @param unset Default values for the fields to leave out. */
+function byEndpoint(
+  all: readonly EndpointResult<object>[],
+  name: "Status" | "HashKV",
+  unset: object,
+): string {
+  const response = (each: object): string => message(`etcdserverpb.${name}Response`, { ...each, ...unset });
+  return list(all.map((each) => object({ Endpoint: goString(each.endpoint), [name]: response(each) })));
+}

@@ -1,0 +1,106 @@
+/** The formats of the responses of the member API. */
+
+import { goString } from "#lib/go/json.ts";
+import { quoted } from "#lib/go/quote.ts";
+import {
+  Cluster,
+  type Member,
+  type MemberAddResponse,
+  type MemberListResponse,
+} from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
+import { END_OF_ITEM, field, header, idField, type WithHeader } from "./fields.ts";
+import { type Formats, responseFormats } from "./formats.ts";
+import { list, message, object } from "./json.ts";
+import { type OutputStyle, printsAs36 } from "./output-style.ts";
+import { rowFormats } from "./table.ts";
+
+export const MEMBERS = responseFormats(Cluster.MemberList, {
+  ...rowFormats<MemberListResponse, Member>(
+    ({ members }) => members,
+    [
+      ["ID", ({ id }) => formatId(id)],
+      ["STATUS", ({ name }) => (name === "" ? "unstarted" : "started")],
+      ["NAME", ({ name }) => name],
+      ["PEER ADDRS", ({ peerUrls }) => peerUrls.join(",")],
+      ["CLIENT ADDRS", ({ clientUrls }) => clientUrls.join(",")],
+      ["IS LEARNER", ({ isLearner }) => isLearner],
+    ],
+  ),
+  json: (response, style) =>
+    style.hex && style.outputVersion !== "3.7"
+      ? hexMembers(response, style)
+      : json(Cluster.MemberList, response, style),
+  fields: (response) => [
+    ...header(response),
+    ...response.members.flatMap((member) => [
+      idField("ID", member.id),
+      field("Name", quoted(member.name)),
+      ...member.peerUrls.map((url) => field("PeerURL", quoted(url))),
+      ...member.clientUrls.map((url) => field("ClientURL", quoted(url))),
+      field("IsLearner", member.isLearner),
+      END_OF_ITEM,
+    ]),
+  ],
+});
+
+/** @param change The words between the member and the cluster, such as `removed from`. */
+export function changedFormats(method: RpcMethodInfo, id: bigint, change: string): Formats<WithHeader> {
+  return {
+    simple: (response) => changeLine(response, id, change),
+    json: (response, style) => json(method, response, style),
+  };
+}
+
+/** The simple format includes the variables to start the new member with. */
+export function addedFormats(name: string, peerUrls: string): Formats<MemberAddResponse> {
+  return {
+    simple(response, style) {
+      const { id = 0n, isLearner = false } = response.member ?? {};
+      const members = response.members.flatMap((each) =>
+        each.peerUrls.map((url) => `${each.id === id ? name : each.name}=${url}`),
+      );
+      return `${changeLine(response, id, isLearner && printsAs36(style) ? "added as learner to" : "added to")}
+ETCD_NAME=${quoted(name)}
+ETCD_INITIAL_CLUSTER=${quoted(members.join(","))}
+ETCD_INITIAL_ADVERTISE_PEER_URLS=${quoted(peerUrls)}
+ETCD_INITIAL_CLUSTER_STATE="existing"
+`;
+    },
+    json: (response, style) => json(Cluster.MemberAdd, response, style),
+  };
+}
+
+function changeLine(response: WithHeader, id: bigint, change: string): string {
+  const [member, cluster] = [id, response.header?.clusterId ?? 0n].map((each) => formatId(each).padStart(16));
+  return `Member ${member} ${change} cluster ${cluster}\n`;
+}
+
+function json({ responseName }: RpcMethodInfo, response: WithHeader, style: OutputStyle): string {
+  const text = message(responseName, response);
+  if (!style.hex || style.outputVersion !== "3.7") return text;
+  // A string cannot contain the pattern, because its quotes are escaped.
+  return text.replaceAll(/(?<="(?:cluster_id|member_id|ID)":)\d+/g, (id) => hex(BigInt(id)));
+}
+
+const hex = (id = 0n): string => `"${formatId(id)}"`;
+
+/** Before 3.7, etcdctl prints only the member list with hexadecimal IDs, and only with these fields. */
+function hexMembers({ header: given, members }: MemberListResponse, style: OutputStyle): string {
+  const head = {
+    cluster_id: hex(given?.clusterId),
+    member_id: hex(given?.memberId),
+    raft_term: given?.raftTerm ?? 0,
+  };
+  const all = members.map(({ id, name, peerUrls, clientUrls }) =>
+    object({
+      ID: hex(id),
+      name: goString(name),
+      peerURLs: list(peerUrls.map(goString)),
+      [printsAs36(style) ? "clientURLs" : "clientURLS"]:
+        clientUrls.length === 0 ? "null" : list(clientUrls.map(goString)),
+    }),
+  );
+  return object({ header: object(head), ...(all.length > 0 && { members: list(all) }) });
+}
