@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { Store } from "#discovery/registry/store.ts";
+import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
@@ -29,7 +29,7 @@ export function storeFlags(folder: string): string[] {
 
 /** Lets a test replace methods of the layer below the registry. */
 export interface Intercept {
-  readonly sqlite?: (store: Store) => void;
+  readonly sqlite?: (store: SqliteStore) => void;
   readonly etcd?: (keyspace: Keyspace) => void;
 }
 
@@ -44,7 +44,7 @@ export async function openTestRegistry(
     const store = await openSqliteStore(join(folder, "registry.db"));
     intercept.sqlite?.(store);
     const { LocalRegistry } = await import("#discovery/registry/local-registry.ts");
-    return LocalRegistry.open(store, logger);
+    return new LocalRegistry(store, logger);
   }
   const { EtcdRegistry } = await import("#discovery/registry/etcd/etcd-registry.ts");
   const { patientKeyspace } = await import("./patient-keyspace.ts");

@@ -1,31 +1,15 @@
-/** Checks the service's JSON against the public types. Unknown fields pass, because a newer service may add some. Pure. */
-import { isJsonObject } from "#lib/json-object.ts";
+/** Checks the service's JSON against the public types. Pure. */
+import { isText, listOf, objectWith, optional } from "#lib/json-shape.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
 import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
 
-type Check = (value: unknown) => boolean;
-
-const text: Check = (value) => typeof value === "string";
-const optional =
-  (check: Check): Check =>
-  (value) =>
-    value === undefined || check(value);
-const optionalText = optional(text);
-const listOf =
-  (check: Check): Check =>
-  (value) =>
-    Array.isArray(value) && value.every(check);
-/** The compiler demands a check for each field of `T`. */
-const objectWith =
-  <T>(fields: Readonly<Record<keyof T, Check>>) =>
-  (value: unknown): value is T =>
-    isJsonObject(value) && Object.entries<Check>(fields).every(([name, check]) => check(value[name]));
+const optionalText = optional(isText);
 
 const SHARED = {
-  state: text,
+  state: isText,
   size: Number.isInteger,
   registered: Number.isInteger,
-  created_at: text,
+  created_at: isText,
   label: optionalText,
   expires_at: optionalText,
   health: optionalText,
@@ -34,26 +18,26 @@ const SHARED = {
 
 const SUMMARY = {
   ...SHARED,
-  hash: text,
-  token: text,
+  hash: isText,
+  token: isText,
   created_by: optionalText,
   reported_at: optionalText,
   problem: optionalText,
 };
 
 const MEMBER = objectWith<StatusMember>({
-  id: text,
-  name: text,
-  peer_urls: listOf(text),
+  id: isText,
+  name: isText,
+  peer_urls: listOf(isText),
   rank: Number.isInteger,
-  role: text,
-  client_urls: optional(listOf(text)),
+  role: isText,
+  client_urls: optional(listOf(isText)),
   registered_at: optionalText,
   from: optionalText,
   condition: optionalText,
   version: optionalText,
   db_bytes: optional(Number.isInteger),
-  alarms: optional(listOf(text)),
+  alarms: optional(listOf(isText)),
   certificate_expires_at: optionalText,
 });
 
@@ -66,23 +50,25 @@ const SIGNED = objectWith<StatusSigned>({
 
 const STATUS = {
   ...SHARED,
-  summary: text,
+  summary: isText,
   missing: Number.isInteger,
   members: listOf(MEMBER),
-  waiting: listOf(objectWith({ name: text, since: text })),
-  warnings: listOf(text),
-  refusals: listOf(objectWith<StatusRefusal>({ name: text, address: text, time: text, reason: text })),
+  waiting: listOf(objectWith({ name: isText, since: isText })),
+  warnings: listOf(isText),
+  refusals: listOf(
+    objectWith<StatusRefusal>({ name: isText, address: isText, time: isText, reason: isText }),
+  ),
   initial_cluster: optionalText,
   domain: optionalText,
   client_port: Number.isInteger,
   cluster_id: optionalText,
-  problems: optional(listOf(text)),
+  problems: optional(listOf(isText)),
   last_backup_at: optionalText,
   signed: optional(SIGNED),
 };
 
 export const isTokenStatus = objectWith<TokenStatus>(STATUS);
-export const isTokenDetails = objectWith<TokenDetails>({ ...SUMMARY, ...STATUS, url: text });
+export const isTokenDetails = objectWith<TokenDetails>({ ...SUMMARY, ...STATUS, url: isText });
 export const isTokenList = objectWith<TokenList>({
   tokens: listOf(objectWith<TokenSummary>(SUMMARY)),
   next: optionalText,

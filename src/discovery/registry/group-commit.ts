@@ -9,7 +9,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert } from "#lib/assert.ts";
 import { InvariantError } from "#lib/errors.ts";
 import type { Token } from "../rules/cluster.ts";
-import { type Change, RejectedChangeError, type Store } from "./store.ts";
+import type { SqliteStore } from "./sqlite/sqlite.ts";
+import { type Change, RejectedChangeError } from "./store.ts";
 
 /** Callbacks that run at the end of a batch, before its promises settle. */
 export interface BatchCallbacks {
@@ -23,7 +24,7 @@ interface StagedChange extends PromiseWithResolvers<void> {
 }
 
 export class GroupCommit {
-  readonly #store: Store;
+  readonly #store: SqliteStore;
   readonly #callbacks: BatchCallbacks;
   #nextBatch: StagedChange[] = [];
   /** Set from when a batch is scheduled until no change is left. */
@@ -32,10 +33,10 @@ export class GroupCommit {
   #assigned: number;
   #durable: number;
 
-  constructor(store: Store, lastIndex: number, callbacks: BatchCallbacks) {
+  constructor(store: SqliteStore, callbacks: BatchCallbacks) {
     this.#store = store;
-    this.#assigned = lastIndex;
-    this.#durable = lastIndex;
+    this.#assigned = store.lastIndex;
+    this.#durable = store.lastIndex;
     this.#callbacks = callbacks;
   }
 

@@ -20,31 +20,29 @@ import { ChangeListeners } from "./change-listeners.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { ClusterPage, Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
 import { snapshotOf } from "./snapshot.ts";
-import type { Change, Store, StoreStats } from "./store.ts";
+import type { SqliteStore } from "./sqlite/sqlite.ts";
+import type { Change, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 import type { Usage } from "./usage.ts";
 
 export class LocalRegistry implements Registry {
   readonly listeners: ChangeListeners;
   readonly usage: Usage;
-  readonly #store: Store;
+  readonly #store: SqliteStore;
   readonly #commits: GroupCommit;
   readonly #tokens: TokenCache;
   /** The domains and idempotency hashes of new clusters that are not durable yet. Each promise resolves when its claim has ended. */
   readonly #claims = new Map<string, Promise<void>>();
 
-  /** The registry closes the store. @throws EnvironmentError if the store cannot be read. */
-  static async open(store: Store, logger: Logger): Promise<LocalRegistry> {
-    return new LocalRegistry(store, await store.lastIndex(), logger.named("discovery/registry"));
-  }
-
-  private constructor(store: Store, lastIndex: number, logger: Logger) {
+  /** The registry closes the store. */
+  constructor(store: SqliteStore, parent: Logger) {
+    const logger = parent.named("discovery/registry");
     const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
     this.usage = store.usage();
     this.#store = store;
     this.#tokens = new TokenCache((token) => store.load(token));
-    this.#commits = new GroupCommit(store, lastIndex, {
+    this.#commits = new GroupCommit(store, {
       committed: (changes) => {
         // The whole batch must be visible before any listener runs, because a listener may read any token.
         for (const { token, after, tombstone } of changes) this.#tokens.commit(token, after ?? tombstone);
@@ -65,9 +63,8 @@ export class LocalRegistry implements Registry {
     return this.#commits.durable;
   }
 
-  async read(token: Token): Promise<TokenRead> {
-    const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
-    return { state: entry.durable, index: this.index };
+  read(token: Token): Promise<TokenRead> {
+    return new Promise((resolve) => resolve({ state: this.#tokens.get(token).durable, index: this.index }));
   }
 
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
@@ -110,20 +107,16 @@ export class LocalRegistry implements Registry {
     return cluster;
   }
 
-  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    return this.#update(token, decide, undefined);
-  }
-
-  /** @param claimed The domain that the decision may give to the token. */
-  async #update<T>(token: Token, decide: Decide<T>, claimed: string | undefined): Promise<Updated<T>> {
-    const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
+  /** @param claimed The domain that the decision may give to the token. Only this method passes it. */
+  async update<T>(token: Token, decide: Decide<T>, claimed?: string): Promise<Updated<T>> {
+    const entry = this.#tokens.get(token);
     const { nextIndex } = this.#commits;
     let result: T;
     try {
       const decision = decide(entry.newest, nextIndex);
       const domain = domainIn(decision.states?.at(-1));
       if (domain !== undefined && domain !== claimed && domain !== domainIn(entry.newest))
-        return await this.#claim(domain, token, () => this.#update(token, decide, domain));
+        return await this.#claim(domain, token, () => this.update(token, decide, domain));
       for (const state of decision.states ?? [])
         this.#stage(entry, state, nextIndex - 1 + (decision.events ?? 0));
       result = decision.result;
@@ -225,7 +218,7 @@ export class LocalRegistry implements Registry {
   }
 
   async settled(): Promise<void> {
-    // An update that is still loading its token has staged nothing yet.
+    // An update that is still claiming a domain has staged nothing yet.
     await nextTurn();
     await this.#commits.settled();
   }

@@ -24,7 +24,7 @@ export async function openRegistry({ etcd, data }: ServeOptions, logger: Logger)
     const location = join(data, REGISTRY_FILE);
     const store = await openSqliteStore(location, logger);
     return {
-      registry: await LocalRegistry.open(store, logger),
+      registry: new LocalRegistry(store, logger),
       location,
       serveBackups: () =>
         openBackupSocket(store, location, logger.named("discovery/registry/sqlite/backup-socket")),

@@ -1,5 +1,5 @@
 /**
- * The place where the service keeps its tokens. local-registry.ts implements it for one process over a `Store`, and
+ * The place where the service keeps its tokens. local-registry.ts implements it for one process over SQLite, and
  * etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
  */
 
@@ -7,7 +7,7 @@ import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 import type { RegistrationPlan, TokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
-import type { Store } from "./store.ts";
+import type { StoreStats } from "./store.ts";
 import type { Usage } from "./usage.ts";
 
 export interface ClusterPage {
@@ -42,22 +42,15 @@ export interface Updated<T> {
   readonly index: number;
 }
 
-export type ExpiredTokens = Pick<Store, "expired" | "forget">;
+/** The times are in milliseconds since 1970. */
+export interface ExpiredTokens {
+  /** Returns up to `limit` clusters with `expiresAt <= now`, oldest first. Only an empty result marks the end. */
+  expired(now: number, limit: number): Promise<readonly Cluster[]>;
+  /** Drops up to `limit` tombstones with `forgetAt <= now` and returns their number. */
+  forget(now: number, limit: number): Promise<number>;
+}
 
-export interface Registry
-  extends Pick<
-    Store,
-    | "tokenOfLabel"
-    | "tokenOfIdempotencyHash"
-    | "domainBelow"
-    | "savedTime"
-    | "saveTime"
-    | "activity"
-    | "changeActivity"
-    | "checkWritable"
-    | "stats"
-    | "close"
-  > {
+export interface Registry {
   /** See `Discovery.index`. */
   readonly index: number;
   /** See `Discovery.baseIndex`. */
@@ -79,8 +72,14 @@ export interface Registry
     decide: Decide<RegistrationPlan>,
     stopping: AbortSignal,
   ): Promise<Updated<RegistrationPlan>>;
-  /** Returns the token that owns exactly this domain. */
+  /** Returns the stored token with this `hashedLabelOf`. It may have expired or been deleted. */
+  tokenOfLabel(label: string): Promise<Token | undefined>;
+  /** Returns the token that has this `idempotencyHash`, until its tombstone is dropped. It sees every acknowledged change. */
+  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined>;
+  /** Returns the token that owns exactly this domain (lower case, no trailing dot). */
   ownerOf(domain: string): Promise<Token | undefined>;
+  /** Returns whether a cluster owns a subdomain of `domain`. */
+  domainBelow(domain: string): Promise<boolean>;
   /** Yields the stored clusters as they were at one moment, including expired ones. */
   all(): AsyncIterable<Cluster>;
   /**
@@ -89,10 +88,25 @@ export interface Registry
    */
   page(query: TokenQuery): Promise<ClusterPage>;
   cursorAfter(cluster: Cluster): string;
-  /** Runs `work` and the registry's own upkeep, unless another front end is doing so. */
-  housekeep(work: (tokens: ExpiredTokens) => Promise<void>, now: number, stopped: AbortSignal): Promise<void>;
+  /** Runs `work`, unless another front end is doing so. */
+  housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
+  /** Returns the time last given to `saveTime`, or undefined for a new registry. */
+  savedTime(): Promise<number | undefined>;
+  /**
+   * Stores the trusted time for the next start, and the system's time. Both are in milliseconds since 1970.
+   * @returns the system's time of the previous call, by any front end.
+   */
+  saveTime(time: number, systemTime?: number): Promise<number | undefined>;
+  /** Returns the records of service/activity-recorder.ts by name, as JSON. */
+  activity(): Promise<ReadonlyMap<string, string>>;
+  /** Replaces one of those records atomically, unless it stays the same. `change` may run again. */
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void>;
+  stats(): Promise<StoreStats>;
+  /** Tests a write that clients cannot see. */
+  checkWritable(): Promise<void>;
   /** See `Discovery.checkReady`. */
   checkReady(): void;
   /** Resolves when every update has been stored or has failed. */
   settled(): Promise<void>;
+  close(): Promise<void>;
 }

@@ -3,11 +3,11 @@ import { LRUCache } from "lru-cache";
 import { assert } from "#lib/assert.ts";
 import type { Token } from "../rules/cluster.ts";
 import { isCluster, type TokenState } from "../rules/cluster-rules.ts";
-import type { Store } from "./store.ts";
 
 /** Beyond either limit, the least recently used cluster is evicted. A single cluster can take megabytes. */
 const CACHED_CLUSTERS_MAX = 100_000;
 const CACHED_BYTES_MAX = 128 * 1024 * 1024;
+
 /** A cached token. `newest` differs from `durable` while a change is staged. */
 export interface TokenEntry {
   readonly token: Token;
@@ -21,27 +21,31 @@ interface MutableEntry extends TokenEntry {
   stored?: Promise<void>;
 }
 
-/**
- * Get an entry with `resident(token) ?? adopt(await load(token))` and use it before the next `await`. A token has only
- * one entry at a time, so each decision builds on the previous one.
- */
 export class TokenCache {
-  readonly #read: Store["load"];
+  readonly #load: (token: Token) => TokenState;
   readonly #cache = new LRUCache<Token, MutableEntry>({
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ durable }) => estimateBytes(durable),
   });
   /** Entries with staged changes. */
   readonly #staged = new Map<Token, MutableEntry>();
-  /** Pending store reads, shared by concurrent requests for the same token. */
-  readonly #loading = new Map<Token, Promise<TokenEntry>>();
 
-  constructor(read: Store["load"]) {
-    this.#read = read;
+  constructor(load: (token: Token) => TokenState) {
+    this.#load = load;
   }
 
-  resident(token: Token): TokenEntry | undefined {
-    return this.#staged.get(token) ?? this.#cache.get(token);
+  /**
+   * Use the entry before the next `await`, so that each decision builds on the previous one.
+   * @throws EnvironmentError when the store cannot be read.
+   */
+  get(token: Token): TokenEntry {
+    const resident = this.#staged.get(token) ?? this.#cache.get(token);
+    if (resident !== undefined) return resident;
+    const state = this.#load(token);
+    const entry = { token, durable: state, newest: state };
+    // Unknown tokens are not cached, or random requests could evict real clusters.
+    if (state !== undefined) this.#insert(entry);
+    return entry;
   }
 
   /** Settles with the token's last staged change. Undefined if no change is staged. */
@@ -49,32 +53,9 @@ export class TokenCache {
     return this.#staged.get(token)?.stored;
   }
 
-  /** Reads a token that is not resident. @throws EnvironmentError when the store cannot be read. */
-  load(token: Token): Promise<TokenEntry> {
-    const pending = this.#loading.get(token);
-    if (pending !== undefined) return pending;
-    const loading = this.#read(token)
-      .then((state): TokenEntry => ({ token, durable: state, newest: state }))
-      .finally(() => this.#loading.delete(token));
-    this.#loading.set(token, loading);
-    return loading;
-  }
-
-  /**
-   * Caches a loaded entry, unless a concurrent request already did. The entry cannot be stale, because a change needs
-   * an entry first and commits in a later turn of the event loop.
-   */
-  adopt(loaded: TokenEntry): TokenEntry {
-    const resident = this.resident(loaded.token);
-    if (resident !== undefined) return resident;
-    // Unknown tokens are not cached, or random requests could evict real clusters.
-    if (loaded.durable !== undefined) this.#insert(loaded);
-    return loaded;
-  }
-
   /** Records a staged change. The next decision builds on `newest`. */
   stage(entry: TokenEntry, newest: TokenState, stored: Promise<void>): void {
-    const resident = this.resident(entry.token);
+    const resident = this.#staged.get(entry.token) ?? this.#cache.get(entry.token);
     assert(resident === undefined || resident === entry, () => "one token has two entries in memory");
     const mutable: MutableEntry = entry;
     mutable.newest = newest;
@@ -108,6 +89,7 @@ export class TokenCache {
   }
 }
 
+/** Estimates the heap that a cached state takes. */
 export function estimateBytes(state: TokenState): number {
   if (!isCluster(state)) return 256;
   const refused = state.refusals?.reduce(

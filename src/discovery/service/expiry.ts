@@ -75,7 +75,7 @@ export class ExpiryCollector {
       }
     };
     try {
-      await registry.housekeep(sweep, now(), stopped);
+      await registry.housekeep(sweep);
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "deletion of expired tokens", error);
       else if (!stopped.aborted && !isOutage(error))

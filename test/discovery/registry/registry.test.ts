@@ -81,11 +81,7 @@ async function sweep<T>(
   work: (tokens: ExpiredTokens) => Promise<T>,
 ): Promise<T | undefined> {
   let result: T | undefined;
-  await registry.housekeep(
-    async (tokens) => void (result = await work(tokens)),
-    NOW,
-    new AbortController().signal,
-  );
+  await registry.housekeep(async (tokens) => void (result = await work(tokens)));
   return result;
 }
 

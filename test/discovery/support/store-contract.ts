@@ -1,6 +1,7 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { Change, Store } from "#discovery/registry/store.ts";
+import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import type { Change } from "#discovery/registry/store.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
@@ -19,14 +20,14 @@ import { descriptor, registration, report } from "./signed-messages.ts";
 
 /** A place for a registry, empty at first. */
 export interface Place {
-  readonly open: () => Promise<Store>;
+  readonly open: () => Promise<SqliteStore>;
   readonly destroy: () => Promise<void>;
 }
 
 export function storeContract(name: string, makePlace: () => Promise<Place>): void {
   describe(`the ${name} store`, () => {
     let place: Place;
-    let store: Store;
+    let store: SqliteStore;
 
     beforeEach(async () => {
       place = await makePlace();
@@ -63,8 +64,8 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     };
 
     test("starts with the last index 1, so that members get 2 or more", async () => {
-      expect(await store.lastIndex()).toBe(1);
-      expect(await store.load(token(1))).toBeUndefined();
+      expect(store.lastIndex).toBe(1);
+      expect(store.load(token(1))).toBeUndefined();
       expect(await everything()).toEqual([]);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
     });
@@ -76,10 +77,10 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const cluster = registered(two, request(3), request(4), request(5));
       expect(cluster).toMatchObject({ sealedIndex: 7, removed: [{ removedIndex: 5 }] });
       await store.commit([save(cluster)], 8);
-      expect(await store.load(cluster.token)).toEqual(cluster);
+      expect(store.load(cluster.token)).toEqual(cluster);
       await restart();
-      expect(await store.load(cluster.token)).toEqual(cluster);
-      expect(await store.lastIndex()).toBe(8);
+      expect(store.load(cluster.token)).toEqual(cluster);
+      expect(store.lastIndex).toBe(8);
     });
 
     test("keeps a member's protocol, including that of a declared member that registers with v3", async () => {
@@ -95,9 +96,9 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const complete = registered(declared, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
       await store.commit([{ token: complete.token, before: declared, after: complete }], 4);
-      expect(await store.load(declared.token)).toEqual(complete);
+      expect(store.load(declared.token)).toEqual(complete);
       await restart();
-      expect(await store.load(declared.token)).toEqual(complete);
+      expect(store.load(declared.token)).toEqual(complete);
     });
 
     test("keeps registrations, lost responses, retries, deletions, completion and proxies", async () => {
@@ -116,10 +117,10 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         const after = step(cluster);
         await store.commit([save(after, cluster)], 10 + at);
         cluster = after;
-        expect(await store.load(cluster.token)).toEqual(cluster);
+        expect(store.load(cluster.token)).toEqual(cluster);
       }
       await restart();
-      expect(await store.load(cluster.token)).toEqual(cluster);
+      expect(store.load(cluster.token)).toEqual(cluster);
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 4 });
     });
 
@@ -133,7 +134,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         const after = acceptMessage(rules(), cluster, signed, moment).state as Cluster;
         await store.commit([save(after, cluster)], 2 + at);
         await restart();
-        expect(await store.load(after.token)).toEqual(after);
+        expect(store.load(after.token)).toEqual(after);
         cluster = after;
       }
       expect(await store.stats()).toMatchObject({ clusters: 1, complete: 1, members: 1 });
@@ -143,18 +144,18 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const [one, two, three] = [newCluster(3), registered(newCluster(3), request(1)), undefined];
       const last = registered(two, request(2));
       await store.commit([save(one, three), save(two, one), save(last, two)], 4);
-      expect(await store.load(one.token)).toEqual(last);
+      expect(store.load(one.token)).toEqual(last);
     });
 
     test("rolls a failed batch back completely, and accepts the next one", async () => {
       const [a, b] = [make(1, 2), make(2, 2)];
       // Two clusters with one index: no rule makes that, and no store may keep half of it.
       await expect(store.commit([save(a), save(b)], 2)).rejects.toBeInstanceOf(Error);
-      expect(await store.load(a.token)).toBeUndefined();
-      expect(await store.lastIndex()).toBe(1);
+      expect(store.load(a.token)).toBeUndefined();
+      expect(store.lastIndex).toBe(1);
       expect(await store.stats()).toMatchObject({ clusters: 0 });
       await store.commit([save(a)], 2);
-      expect(await store.load(a.token)).toEqual(a);
+      expect(store.load(a.token)).toEqual(a);
     });
 
     test("keeps its last index even when all tokens are gone", async () => {
@@ -163,7 +164,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await store.commit([retire(cluster, NOW)], 3);
       await store.forget(NOW + HOUR_MS, 10);
       await restart();
-      expect(await store.lastIndex()).toBe(3);
+      expect(store.lastIndex).toBe(3);
       expect(await everything()).toEqual([]);
     });
 
@@ -172,15 +173,15 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await store.commit([save(cluster)], 3);
       await store.commit([retire(cluster, NOW + 5)], 4);
       const tombstone = { token: cluster.token, reason: "deleted", at: NOW + 5, forgetAt: NOW + 5 + HOUR_MS };
-      expect(await store.load(cluster.token)).toEqual(tombstone);
+      expect(store.load(cluster.token)).toEqual(tombstone);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
       await restart();
-      expect(await store.load(cluster.token)).toEqual(tombstone);
+      expect(store.load(cluster.token)).toEqual(tombstone);
       expect(await store.forget(NOW + 4 + HOUR_MS, 10)).toBe(0);
       expect(await store.forget(NOW + 5 + HOUR_MS, 10)).toBe(1);
-      expect(await store.load(cluster.token)).toBeUndefined();
+      expect(store.load(cluster.token)).toBeUndefined();
       await restart();
-      expect(await store.load(cluster.token)).toBeUndefined();
+      expect(store.load(cluster.token)).toBeUndefined();
     });
 
     test("keeps a recreated custom token when its old tombstone is removed", async () => {
@@ -189,11 +190,11 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         createCustomCluster(rules(), chosen, 3, undefined, { now: NOW, nextIndex: createdIndex });
       await store.commit([save(custom(2))], 2);
       await store.commit([retire(custom(2), NOW), save(custom(4))], 4);
-      expect(await store.load(chosen)).toEqual(custom(4));
+      expect(store.load(chosen)).toEqual(custom(4));
       expect(await store.forget(NOW + HOUR_MS, 10)).toBeLessThanOrEqual(1);
-      expect(await store.load(chosen)).toEqual(custom(4));
+      expect(store.load(chosen)).toEqual(custom(4));
       await restart();
-      expect(await store.load(chosen)).toEqual(custom(4));
+      expect(store.load(chosen)).toEqual(custom(4));
       expect(await everything()).toEqual([custom(4)]);
     });
 
@@ -305,7 +306,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const cluster = make(1, 2);
       await store.commit([save(cluster)], 2);
       await store.checkWritable();
-      expect(await store.lastIndex()).toBe(2);
+      expect(store.lastIndex).toBe(2);
       expect(await everything()).toEqual([cluster]);
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 0 });
     });
@@ -315,7 +316,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const cluster = registered(newCluster(3), request(1, { value }));
       await store.commit([save(cluster)], 3);
       await restart();
-      expect(await store.load(cluster.token)).toEqual(cluster);
+      expect(store.load(cluster.token)).toEqual(cluster);
     });
   });
 }

@@ -59,12 +59,10 @@ export class Clients {
       await world.ask("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, 2));
       await this.#register(CUSTOM, world.random.between(1, 3));
       await this.#read(CUSTOM);
-      await world.ask("delete and forget", async ({ registry, machine }) => {
+      await world.ask("delete and forget", async ({ registry }) => {
         await registry.update(CUSTOM, () => ({ result: undefined, states: [tombstone], events: 1 }));
-        await registry.housekeep(
-          async (tokens) => world.states.add("tombstones forgotten", await tokens.forget(0, 50)),
-          0,
-          machine.life.signal,
+        await registry.housekeep(async (tokens) =>
+          world.states.add("tombstones forgotten", await tokens.forget(0, 50)),
         );
         return {};
       });

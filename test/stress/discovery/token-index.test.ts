@@ -20,10 +20,10 @@ describe("the SQLite token index", () => {
           await store.commit(changes, made + 1);
         }
       },
-      async missing(): Promise<number[]> {
+      missing(): number[] {
         const gone: number[] = [];
         for (let n = 1; n <= made; n += 37) {
-          const found = await store.load(numbered(n).token);
+          const found = store.load(numbered(n).token);
           if (found === undefined || !("size" in found) || found.createdIndex !== n + 1) gone.push(n);
         }
         return gone;
@@ -49,12 +49,12 @@ describe("the SQLite token index", () => {
     const registry = await growing(join(temporaryFolder(), "registry.db"));
     for (const count of [65_000, 1000, 15_000, 20_000, 30_000]) {
       await registry.create(count);
-      expect(await registry.missing()).toEqual([]);
+      expect(registry.missing()).toEqual([]);
     }
     const { until, entered } = await registry.restart();
     expect(until).toBeGreaterThan(65_536);
     expect(entered).toBeGreaterThan(65_536);
-    expect(await registry.missing()).toEqual([]);
+    expect(registry.missing()).toEqual([]);
     await registry.close();
   });
 
@@ -63,10 +63,10 @@ describe("the SQLite token index", () => {
     const states: (readonly [until: number, entered: number])[] = [];
     for (const count of [40_000, 30_000, 10_000, 10_000, 50_000, 10_000]) {
       await registry.create(count);
-      expect(await registry.missing()).toEqual([]);
+      expect(registry.missing()).toEqual([]);
       const { until, entered } = await registry.restart();
       states.push([until, entered]);
-      expect(await registry.missing()).toEqual([]);
+      expect(registry.missing()).toEqual([]);
     }
     expect(states[0]).toEqual([0, 0]);
     expect(states.at(-1)?.[0]).toBeGreaterThan(70_000);

@@ -15,7 +15,7 @@ import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
-import type { Store } from "#discovery/registry/store.ts";
+import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
 import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
@@ -58,7 +58,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
   const problems: string[] = [];
   const logger = createLogger("warn", (line) => problems.push(line));
   let [time, minted] = [NOW, 0];
-  let file: Store | undefined;
+  let file: SqliteStore | undefined;
   const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
   const witness = file ?? (await openTestRegistry(folder));
@@ -83,7 +83,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
         const found = await discovery.find(tokenOfV3Name(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
-        if ("load" in witness) assert.deepEqual(await witness.load(cluster.token), cluster);
+        if ("load" in witness) assert.deepEqual(witness.load(cluster.token), cluster);
         else
           assert.equal(
             JSON.stringify((await witness.read(cluster.token, "current")).state),

@@ -23,7 +23,6 @@ export class EtcdTarget implements CopyTarget {
   readonly location: string;
   readonly #place: EtcdPlace;
   readonly #batch: Operation[] = [];
-  readonly #counts = { clusters: 0, complete: 0, members: 0, bytes: 0 };
   #batchBytes = 0;
   /** The last known revisions of the keys `meta` and `updated`. */
   #revisions = { meta: 0, updated: 0 };
@@ -58,11 +57,6 @@ export class EtcdTarget implements CopyTarget {
       await this.#flush();
     this.#batch.push(...operations);
     this.#batchBytes += bytes;
-    this.#counts.bytes += bytes;
-    if (!isCluster(state)) return;
-    this.#counts.clusters++;
-    if (state.sealedIndex !== undefined) this.#counts.complete++;
-    this.#counts.members += state.members.length;
   }
 
   async *readBack(): AsyncGenerator<CopiedToken> {
@@ -71,12 +65,10 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
-    const { counts, updated } = this.#place.layout;
     // The revision of an old cluster can exceed 2^31, and secondaries would take such a jump for a decrease.
     const serialBase = serial - this.#revisions.meta;
     await this.#replaceMeta({ format: FORMAT, indexFloor, serialBase }, [
-      { type: "put", key: counts, value: JSON.stringify({ ...this.#counts, countedAt: Date.now() }) },
-      { type: "put", key: updated, value: "" },
+      { type: "put", key: this.#place.layout.updated, value: "" },
     ]);
   }
 
@@ -94,10 +86,10 @@ export class EtcdTarget implements CopyTarget {
     await this.#replaceMeta({ unfinishedCopy: randomUUID() }, deletions);
   }
 
-  /** Ignores the keys that a front end writes even without tokens. */
+  /** Ignores the keys that a front end writes even without tokens. Only version 0.2 writes `counts`. */
   async #refuseOccupied(): Promise<void> {
-    const { prefix, activity, counts, lock, meta, probe, updated, wallClock } = this.#place.layout;
-    const ignored = [counts, lock, meta, probe, updated, wallClock];
+    const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#place.layout;
+    const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock];
     const { pairs, count } = await this.#place.range({
       ...prefixSpan(prefix),
       limit: ignored.length + HOURS_MAX + 2,

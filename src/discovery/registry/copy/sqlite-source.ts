@@ -13,7 +13,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
     await backUpSqlite(file, snapshot, 0);
     const wasServed = await isServed(file);
     const store = await openSqliteStore(snapshot);
-    const index = await store.lastIndex();
+    const index = store.lastIndex;
     return {
       location: file,
       count: store.rowCount(),

@@ -28,7 +28,6 @@ import type {
 } from "../registry.ts";
 import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
-import { Counts } from "./counts.ts";
 import { EtcdUsage } from "./etcd-usage.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
@@ -68,7 +67,6 @@ export class EtcdRegistry implements Registry {
   readonly #reader: TokenReader;
   readonly #writer: TokenWriter;
   readonly #feed: ChangeFeed;
-  readonly #counts: Counts;
   readonly #clocks: PeerClocks;
   readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
     max: CACHED_DOMAINS_MAX,
@@ -124,14 +122,9 @@ export class EtcdRegistry implements Registry {
     this.#link = link;
     this.#reader = new TokenReader(link);
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
-    this.#counts = new Counts(link);
     this.#clocks = new PeerClocks(id, link);
     this.usage = new EtcdUsage(link, this.#clocks);
-    this.#writer = new TokenWriter(
-      link,
-      this.#reader,
-      new TokenSwapper(id, link, this.#reader, this.#feed, this.#counts),
-    );
+    this.#writer = new TokenWriter(link, this.#reader, new TokenSwapper(id, link, this.#reader, this.#feed));
   }
 
   get index(): number {
@@ -187,10 +180,8 @@ export class EtcdRegistry implements Registry {
   }
 
   async domainBelow(domain: string): Promise<boolean> {
-    return (
-      (await this.#firstOwner({ ...prefixSpan(`${this.#link.layout.domain(domain)}.`), limit: 1 })) !==
-      undefined
-    );
+    const below = prefixSpan(`${this.#link.layout.domain(domain)}.`);
+    return (await this.#firstOwner({ ...below, limit: 1 })) !== undefined;
   }
 
   async #firstOwner(query: RangeQuery): Promise<Token | undefined> {
@@ -216,7 +207,7 @@ export class EtcdRegistry implements Registry {
   }
 
   page({ cursor }: TokenQuery): Promise<ClusterPage> {
-    return readPage(this.#link.range, this.#link.layout, this.#counts.current.bytes, cursor);
+    return readPage(this.#link.range, this.#link.layout, this.usage.bytes, cursor);
   }
 
   cursorAfter({ token, isTokenLabel }: Cluster): string {
@@ -289,7 +280,7 @@ export class EtcdRegistry implements Registry {
     if (!isUnused) reader.remember(token, current);
     // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
     if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
-    this.usage.replaced(event.modRevision, old.record?.state, current.record?.state);
+    this.usage.replaced(event.modRevision, old, current);
     if (before?.domain !== after?.domain) this.#domains.clear();
     const index = current.record?.index ?? (old.record?.index ?? BASE_INDEX) + 1;
     const isSameLife = before?.createdIndex === after?.createdIndex;
@@ -304,17 +295,16 @@ export class EtcdRegistry implements Registry {
     const { layout, timers } = this.#link;
     const [startedAt, published] = [timers.now(), this.index];
     const { ranges, revision } = await this.#link.probe(
-      [layout.meta, layout.updated, layout.counts].map((key) => ({ key })),
+      [layout.meta, layout.updated].map((key) => ({ key })),
     );
     // Like the feed, this lets the requests that have just read a token subscribe first.
     await timers.nextTurn();
     if (this.#isClosed) return;
-    const [meta, updated, counts] = ranges.map(({ pairs }) => pairs[0]);
+    const [meta, updated] = ranges.map(({ pairs }) => pairs[0]);
     const [{ serialBase }, position] = [parseMeta(meta), updated?.modRevision ?? 0];
     // The cluster's revision can hide a restore, after `--bump-revision` or the writes of its other users.
     if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
     this.#link.probeSucceeded();
-    this.#counts.probed(counts);
     this.#feed.check(position);
     if (!this.#feed.isRunning || serialBase !== this.#serialBase) {
       [this.#serialBase, this.#updated] = [serialBase, position];
@@ -324,7 +314,6 @@ export class EtcdRegistry implements Registry {
     }
     this.#currentAt = startedAt;
     void this.usage.refresh(Math.max(revision, this.#feed.revision));
-    void this.#counts.save();
     void this.#raiseSerial();
     this.#deleteAbandoned();
   }
@@ -383,24 +372,11 @@ export class EtcdRegistry implements Registry {
 
   // ---- upkeep
 
-  async housekeep(
-    work: (tokens: ExpiredTokens) => Promise<void>,
-    now: number,
-    stopped: AbortSignal,
-  ): Promise<void> {
+  async housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
     const lock = await this.#link.tryLock();
     if (lock === undefined) return;
     try {
-      await work(
-        new Sweep({
-          link: this.#link,
-          reader: this.#reader,
-          counts: this.#counts,
-          clocks: this.#clocks,
-          lock,
-        }),
-      );
-      await this.#counts.recount(this.#clocks.slowest(now), AbortSignal.any([lock.lost, stopped]));
+      await work(new Sweep(this.#link, this.#reader, this.#clocks, lock));
     } finally {
       await lock.release();
     }
@@ -433,18 +409,18 @@ export class EtcdRegistry implements Registry {
   }
 
   stats(): Promise<StoreStats> {
-    return Promise.resolve(this.#counts.current);
+    return this.usage.stats();
   }
 
   settled(): Promise<void> {
     return this.#writer.settled();
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#isClosed = true;
     this.#cancelProbe?.();
     this.#feed.stop();
-    await this.#counts.flush();
     this.#link.keyspace.close();
+    return Promise.resolve();
   }
 }

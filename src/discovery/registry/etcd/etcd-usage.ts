@@ -1,13 +1,18 @@
 /** The usage of a registry in etcd: its tokens, their uncompacted versions, and the size of the whole database. */
-import type { TokenState } from "#discovery/rules/cluster-rules.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { HealthTally } from "../health-tally.ts";
+import type { StoreStats } from "../store.ts";
 import { type Space, Tally, Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
+import type { TokenVersion } from "./token-reader.ts";
+import { clusterIn } from "./token-record.ts";
 
 const CALL_TIMEOUT_MS = 2000;
+/** How long `stats` waits for a count: half of Prometheus's timeout. After that, it returns the figures so far. */
+const COUNT_WAIT_MS = 5000;
+const NO_TOKENS: StoreStats = { clusters: 0, complete: 0, members: 0, bytes: 0 };
 /** A cluster with more revisions that has never been compacted is probably not configured to compact. */
 const NEW_REVISIONS_MAX = 10_000;
 
@@ -23,6 +28,8 @@ export class EtcdUsage extends Usage {
   #warnAt = 0;
   /** The count includes the changes up to this revision. Undefined while a count is needed. */
   #countedAt: number | undefined;
+  #counting = Promise.resolve();
+  #stats = NO_TOKENS;
   #measured: Space = { capacity: undefined, used: 0 };
   /** The bytes that the last measurement may lack, and the part of them written since it began. */
   #unmeasured = 0;
@@ -37,6 +44,18 @@ export class EtcdUsage extends Usage {
 
   get space(): Space {
     return { capacity: this.#measured.capacity, used: this.#measured.used + this.#unmeasured };
+  }
+
+  /** The length of all token values that have been counted so far. */
+  get bytes(): number {
+    return this.#stats.bytes;
+  }
+
+  /** Needs no call, so that metrics work during an outage. */
+  async stats(): Promise<StoreStats> {
+    const { promise: late, resolve } = Promise.withResolvers<void>();
+    await Promise.race([this.#counting, late]).finally(this.#link.timers.after(COUNT_WAIT_MS, resolve));
+    return this.#stats;
   }
 
   override get total(): number {
@@ -56,10 +75,21 @@ export class EtcdUsage extends Usage {
   }
 
   /** Follows a change that the watch has delivered. */
-  replaced(revision: number, before: TokenState, after: TokenState): void {
+  replaced(revision: number, before: TokenVersion, after: TokenVersion): void {
     if (this.#countedAt === undefined || revision <= this.#countedAt) return;
-    this.count(after, 1);
-    this.count(before, -1);
+    this.#count(after, 1);
+    this.#count(before, -1);
+  }
+
+  #count({ record, bytes }: Pick<TokenVersion, "record" | "bytes">, sign: 1 | -1): void {
+    const [cluster, stats] = [clusterIn(record), this.#stats];
+    this.count(record?.state, sign);
+    this.#stats = {
+      clusters: stats.clusters + (cluster === undefined ? 0 : sign),
+      complete: stats.complete + (cluster?.sealedIndex === undefined ? 0 : sign),
+      members: stats.members + sign * (cluster?.members.length ?? 0),
+      bytes: stats.bytes + sign * bytes,
+    };
   }
 
   /** Call this when the watch may have missed changes. */
@@ -69,18 +99,18 @@ export class EtcdUsage extends Usage {
 
   /** Call this after each probe. Never rejects. @param revision No later change has been delivered. */
   refresh(revision: number): Promise<void> {
-    if (this.#countedAt === undefined) void this.#countAll(revision);
+    if (this.#countedAt === undefined) this.#counting = this.#countAll(revision);
     this.#measuring ??= this.#measure(revision).finally(() => (this.#measuring = undefined));
     return this.#measuring;
   }
 
   async #countAll(revision: number): Promise<void> {
     const held = new Tally();
-    [this.held, this.health, this.#countedAt] = [held, new HealthTally(), revision];
+    [this.held, this.health, this.#stats, this.#countedAt] = [held, new HealthTally(), NO_TOKENS, revision];
     try {
-      for await (const { record } of scanTokens(this.#link.range, this.#link.layout, revision)) {
+      for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
         if (this.held !== held) return;
-        this.count(record?.state, 1);
+        this.#count({ record, bytes: pair.value.length }, 1);
       }
     } catch {
       if (this.held === held) this.reset();

@@ -20,7 +20,6 @@ export class Layout {
   /** Ends with a slash. */
   readonly prefix: string;
   readonly activity: Required<KeySpan>;
-  readonly counts: string;
   readonly lock: string;
   readonly meta: string;
   readonly probe: string;
@@ -34,7 +33,6 @@ export class Layout {
   constructor(prefix: string) {
     this.prefix = prefix;
     this.activity = prefixSpan(`${prefix}activity/`);
-    this.counts = `${prefix}counts`;
     this.lock = `${prefix}lock`;
     this.meta = `${prefix}meta`;
     this.probe = `${prefix}probe`;

@@ -4,7 +4,6 @@ import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import type { HeldLock, Operation, Pair } from "#wire/etcd/keyspace.ts";
 import type { ExpiredTokens } from "../registry.ts";
-import type { Counts } from "./counts.ts";
 import type { Schedule } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
@@ -19,24 +18,22 @@ interface DueToken extends TokenVersion {
   readonly token: Token;
 }
 
-export interface SweepOptions {
-  readonly link: StoreLink;
-  readonly reader: TokenReader;
-  readonly counts: Counts;
-  readonly clocks: PeerClocks;
-  readonly lock: HeldLock;
-}
-
 export class Sweep implements ExpiredTokens {
-  readonly #options: SweepOptions;
+  readonly #link: StoreLink;
+  readonly #reader: TokenReader;
+  readonly #clocks: PeerClocks;
+  readonly #lock: HeldLock;
   /** Each key is visited once, so a token that cannot be deleted does not block the later ones. */
   readonly #cursors: Record<Schedule, { from?: string; page: Pair[] }> = {
     expire: { page: [] },
     forget: { page: [] },
   };
 
-  constructor(options: SweepOptions) {
-    this.#options = options;
+  constructor(link: StoreLink, reader: TokenReader, clocks: PeerClocks, lock: HeldLock) {
+    this.#link = link;
+    this.#reader = reader;
+    this.#clocks = clocks;
+    this.#lock = lock;
   }
 
   async expired(now: number, limit: number): Promise<readonly Cluster[]> {
@@ -44,7 +41,7 @@ export class Sweep implements ExpiredTokens {
   }
 
   async forget(now: number, limit: number): Promise<number> {
-    const { link, lock, counts } = this.#options;
+    const link = this.#link;
     const due = await this.#due("forget", now, limit);
     if (due.length === 0) return 0;
     await this.#raiseFloor(
@@ -57,14 +54,12 @@ export class Sweep implements ExpiredTokens {
         success: link.layout.operations(token, record, undefined),
       }),
     );
-    const { nested } = await link.write({ compare: [lock.fence], success });
-    const forgotten = due.filter((_, at) => nested[at]?.succeeded);
-    for (const version of forgotten) counts.replaced(version, undefined);
-    return forgotten.length;
+    const { nested } = await link.write({ compare: [this.#lock.fence], success });
+    return nested.filter(({ succeeded }) => succeeded).length;
   }
 
   async #raiseFloor(indexes: readonly number[]): Promise<void> {
-    const { link } = this.#options;
+    const link = this.#link;
     if (indexes.length === 0) return;
     await link.modify(link.layout.meta, (pair) => {
       const meta = parseMeta(pair);
@@ -73,13 +68,13 @@ export class Sweep implements ExpiredTokens {
   }
 
   async #due(schedule: Schedule, now: number, limit: number): Promise<DueToken[]> {
-    const { link, lock, clocks } = this.#options;
+    const link = this.#link;
     const cursor = this.#cursors[schedule];
     const due: DueToken[] = [];
-    while (due.length < limit && !lock.lost.aborted) {
+    while (due.length < limit && !this.#lock.lost.aborted) {
       if (cursor.page.length === 0) {
         const key = cursor.from ?? link.layout.due(schedule, 0);
-        const end = link.layout.due(schedule, Math.floor(clocks.slowest(now)) + 1);
+        const end = link.layout.due(schedule, Math.floor(this.#clocks.slowest(now)) + 1);
         cursor.page = key < end ? [...(await link.range({ key, end, limit: PAGE_KEYS })).pairs] : [];
         if (cursor.page.length === 0) break;
         cursor.from = `${cursor.page.at(-1)?.key}\0`;
@@ -92,9 +87,9 @@ export class Sweep implements ExpiredTokens {
 
   /** Returns the token that a key points to. Deletes the key if an operator has deleted that token by hand. */
   async #follow({ key, value, modRevision }: Pair): Promise<DueToken[]> {
-    const { link, reader } = this.#options;
+    const link = this.#link;
     const token = value as Token;
-    const version = await reader.read(token);
+    const version = await this.#reader.read(token);
     if (link.layout.pointers(version.record?.state).includes(key)) return [{ ...version, token }];
     if (!isUnreadable(version))
       await link.write({ compare: [{ key, modRevision }], success: [{ type: "delete", key }] });

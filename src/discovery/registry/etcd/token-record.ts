@@ -6,7 +6,8 @@
 import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { anyMessageIn } from "#discovery/rules/signed/stored-messages.ts";
-import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { type Check, isText, listOf, objectWith, oneOf, optional } from "#lib/json-shape.ts";
 import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
 /** Raise this only for a change that older front ends would misread. They then refuse the value. */
@@ -25,45 +26,24 @@ export interface TokenRecord {
   readonly state: Cluster | Tombstone;
 }
 
-type Check = (value: unknown) => boolean;
-
-const text: Check = (value) => typeof value === "string";
-const integer: Check = Number.isSafeInteger;
 const isTime: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
 
-function optional(check: Check): Check {
-  return (value) => value === undefined || check(value);
-}
-
-function listOf(check: Check): Check {
-  return (value) => Array.isArray(value) && value.every(check);
-}
-
-function oneOf(...allowed: readonly unknown[]): Check {
-  return (value) => allowed.includes(value);
-}
-
-function shape(fields: Readonly<Record<string, Check>>): Check {
-  const checks = Object.entries(fields);
-  return (value) => isJsonObject(value) && checks.every(([name, check]) => check(value[name]));
-}
-
-const member = shape({
-  id: text,
+const member = objectWith({
+  id: isText,
   protocol: oneOf("v2", "v3"),
-  value: text,
-  name: text,
-  peerUrls: listOf(text),
-  createdIndex: integer,
+  value: isText,
+  name: isText,
+  peerUrls: listOf(isText),
+  createdIndex: Number.isSafeInteger,
   registeredAt: isTime,
-  from: text,
-  discoveryUrl: optional(text),
+  from: isText,
+  discoveryUrl: optional(isText),
   answered: oneOf(true, false),
-  connection: optional(text),
+  connection: optional(isText),
 });
 
 function envelope(...purposes: Purpose[]): Check {
-  const isEnvelope = shape({ key: text, message: text, signature: text });
+  const isEnvelope = objectWith({ key: isText, message: isText, signature: isText });
   return (value) => {
     try {
       return isEnvelope(value) && purposes.includes(anyMessageIn(value as Envelope).purpose);
@@ -73,52 +53,59 @@ function envelope(...purposes: Purpose[]): Check {
   };
 }
 
-const signed = shape({
+const signed = objectWith({
   descriptor: optional(envelope("descriptor")),
   registrations: listOf(envelope("registration")),
   report: optional(envelope("report")),
   recovery: optional(listOf(envelope("rollCall", "offer", "order"))),
   reportedAt: optional(isTime),
-  reportedFrom: optional(text),
+  reportedFrom: optional(isText),
   busyUntil: optional(isTime),
 });
 
-const cluster = shape({
+const cluster = objectWith({
   // An older front end refuses the kind `signed`. It would let anybody change a custom token.
   kind: oneOf("minted", "signed", "custom"),
-  size: integer,
-  createdIndex: integer,
+  size: Number.isSafeInteger,
+  createdIndex: Number.isSafeInteger,
   createdAt: isTime,
   expiresAt: optional(isTime),
-  domain: optional(text),
-  clientPort: optional(integer),
-  srvName: optional(text),
-  label: optional(text),
-  createdBy: optional(text),
-  createdFrom: optional(text),
+  domain: optional(isText),
+  clientPort: optional(Number.isSafeInteger),
+  srvName: optional(isText),
+  label: optional(isText),
+  createdBy: optional(isText),
+  createdFrom: optional(isText),
   ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
-  idempotencyHash: optional(text),
-  parametersHash: optional(text),
-  refusals: optional(listOf(shape({ time: isTime, name: text, address: text, reason: text }))),
+  idempotencyHash: optional(isText),
+  parametersHash: optional(isText),
+  refusals: optional(listOf(objectWith({ time: isTime, name: isText, address: isText, reason: isText }))),
   members: listOf(member),
-  removed: listOf(shape({ id: text, createdIndex: integer, removedIndex: integer, from: optional(text) })),
-  sealedIndex: optional(integer),
+  removed: listOf(
+    objectWith({
+      id: isText,
+      createdIndex: Number.isSafeInteger,
+      removedIndex: Number.isSafeInteger,
+      from: optional(isText),
+    }),
+  ),
+  sealedIndex: optional(Number.isSafeInteger),
   signed: optional(signed),
 });
 
-const tombstone = shape({
+const tombstone = objectWith({
   reason: oneOf("expired", "deleted"),
   at: isTime,
   forgetAt: isTime,
-  createdFrom: optional(text),
-  idempotencyHash: optional(text),
+  createdFrom: optional(isText),
+  idempotencyHash: optional(isText),
   members: oneOf(undefined),
 });
 
-const isRecord = shape({
+const isRecord = objectWith({
   format: oneOf(FORMAT),
-  index: integer,
-  writes: listOf(text),
+  index: Number.isSafeInteger,
+  writes: listOf(isText),
   state: (state) => cluster(state) || tombstone(state),
 }) as (value: unknown) => value is TokenRecord;
 

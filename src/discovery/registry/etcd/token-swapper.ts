@@ -8,7 +8,6 @@ import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.t
 import { type StoreError, UNREACHABLE } from "../store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";
-import type { Counts } from "./counts.ts";
 import { isUncertain, type StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
 import type { TokenReader, TokenVersion } from "./token-reader.ts";
@@ -37,7 +36,6 @@ interface Sent {
 export class TokenSwapper {
   readonly #link: StoreLink;
   readonly #reader: TokenReader;
-  readonly #counts: Counts;
   readonly #batcher: Batcher<Txn, TxnResult>;
   readonly #writer: string;
   /** The idempotency hashes that are being written in a shared batch. */
@@ -45,11 +43,10 @@ export class TokenSwapper {
   #writes = 0;
 
   /** @param id Identifies this run of this front end. */
-  constructor(id: string, link: StoreLink, reader: TokenReader, feed: ChangeFeed, counts: Counts) {
+  constructor(id: string, link: StoreLink, reader: TokenReader, feed: ChangeFeed) {
     this.#writer = `${id}.`;
     this.#link = link;
     this.#reader = reader;
-    this.#counts = counts;
     this.#batcher = new Batcher(link, {
       inFlightMax: BATCHES_IN_FLIGHT_MAX,
       send: async (txns) => {
@@ -89,10 +86,7 @@ export class TokenSwapper {
       : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
     // The watch has usually done this. It skips new tokens, so that a flood of them does not evict the clusters in use.
     if (base.record !== undefined) this.#reader.remember(token, current);
-    if (current.record?.writes.includes(write) === true) {
-      this.#counts.replaced(base, { record, bytes });
-      return undefined;
-    }
+    if (current.record?.writes.includes(write) === true) return undefined;
     if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
     if (result.error !== undefined) throw result.error;
     if (current.modRevision === base.modRevision) {

@@ -5,8 +5,9 @@
  * 2. The client copies the file, which now cannot change, and sends `done`.
  * 3. The service confirms with `whole` that checkpoints were suspended the entire time.
  */
+import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -67,11 +68,15 @@ export async function openBackupSocket(
   });
   // We hold the registry's lock, so an existing socket was left by a killed process.
   rmSync(path, { force: true });
-  const error = await listen(server, path);
-  if (error !== undefined) {
+  try {
+    await once(server.listen(path), "listening");
+  } catch (error) {
     logger.warn("the registry can only be backed up while the service is stopped", { path, error });
     return { close: () => Promise.resolve() };
   }
+  chmodSync(path, OWNER_ONLY);
+  // A failed accept affects only that backup.
+  server.on("error", (error) => logger.warn("a backup could not connect", { error }));
   return {
     close: () =>
       new Promise((resolve) => {
@@ -81,15 +86,4 @@ export async function openBackupSocket(
         current?.end();
       }),
   };
-}
-
-/** Resolves with the error if listening fails. */
-function listen(server: Server, path: string): Promise<Error | undefined> {
-  return new Promise((resolve) => {
-    server.once("error", resolve);
-    server.listen(path, () => {
-      chmodSync(path, OWNER_ONLY);
-      resolve(undefined);
-    });
-  });
 }

@@ -8,7 +8,7 @@ import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
 import { PartialFile } from "./partial-file.ts";
-import { toEnvironmentError } from "./sqlite-errors.ts";
+import { explained, toEnvironmentError } from "./sqlite-errors.ts";
 import { checkIntegrity } from "./sqlite-file.ts";
 
 /**
@@ -102,24 +102,23 @@ async function copyOnline(service: Socket, registry: string, part: string): Prom
 }
 
 async function copyOffline(registry: string, part: string): Promise<void> {
+  let db: Database.Database | undefined;
   try {
-    const db = new Database(registry, { fileMustExist: true });
-    try {
-      // The lock keeps a service from starting during the copy.
-      db.pragma("locking_mode = EXCLUSIVE");
-      refuseForeign(db, registry);
-      await db.backup(part);
-    } finally {
-      db.close();
-    }
+    db = new Database(registry, { fileMustExist: true });
+    // The lock keeps a service from starting during the copy.
+    db.pragma("locking_mode = EXCLUSIVE");
+    refuseForeign(db, registry);
+    await db.backup(part);
   } catch (error) {
     throw toEnvironmentError(error, registry);
+  } finally {
+    db?.close();
   }
 }
 
 /** Makes the copy self-contained, checks its integrity and advances its index. */
 export function finishBackup(part: string, indexJump: number): BackupCounts {
-  try {
+  return explained(part, () => {
     const db = new Database(part, { fileMustExist: true });
     try {
       refuseForeign(db, part);
@@ -134,7 +133,5 @@ export function finishBackup(part: string, indexJump: number): BackupCounts {
     } finally {
       db.close();
     }
-  } catch (error) {
-    throw toEnvironmentError(error, part);
-  }
+  });
 }

@@ -25,3 +25,12 @@ export function toEnvironmentError(error: unknown, path: string): unknown {
   const failure = explainSqliteError(error, ADVICE);
   return failure === undefined ? error : new StoreError(failure.code, path, failure.reason, { cause: error });
 }
+
+/** Runs synchronous work on the file at `path`. @throws the result of `toEnvironmentError`. */
+export function explained<T>(path: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw toEnvironmentError(error, path);
+  }
+}

@@ -1,6 +1,6 @@
 /**
  * The embedded store: one SQLite file, locked by one process. In WAL mode with full sync, a batch costs one fsync and
- * survives a power cut. All work is synchronous. Methods return promises only because `Store` requires them.
+ * survives a power cut. All work is synchronous. Most methods return promises, because `Registry` does and describes them.
  */
 
 import { statSync } from "node:fs";
@@ -10,9 +10,9 @@ import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import { type Change, RejectedChangeError, type Store, type StoreStats } from "../store.ts";
+import { type Change, RejectedChangeError, type StoreStats } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
-import { toEnvironmentError } from "./sqlite-errors.ts";
+import { explained, toEnvironmentError } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import {
   type ClusterRow,
@@ -57,14 +57,10 @@ export function openSqliteStore(path: string, logger: Logger = silentLogger): Pr
 
 /** Wraps synchronous work in a promise and translates its errors. */
 function settle<T>(path: string, work: () => T): Promise<T> {
-  try {
-    return Promise.resolve(work());
-  } catch (error) {
-    return Promise.reject(toEnvironmentError(error, path));
-  }
+  return new Promise((resolve) => resolve(explained(path, work)));
 }
 
-export class SqliteStore implements Store {
+export class SqliteStore {
   readonly #db: Database.Database;
   readonly #path: string;
   readonly #sql: Statements;
@@ -94,13 +90,15 @@ export class SqliteStore implements Store {
     this.#lastIndex = counts?.last_index ?? 1;
   }
 
+  /** The first call starts to count the stored tokens. */
   usage(): SqliteUsage {
     this.#usage ??= new SqliteUsage(this.#db, (row) => toTombstone(row) ?? this.#loadCluster(row));
     return this.#usage;
   }
 
-  lastIndex(): Promise<number> {
-    return Promise.resolve(this.#lastIndex);
+  /** The index of the last durable event. It is 1 in an empty registry, because a member's index must be at least 2. */
+  get lastIndex(): number {
+    return this.#lastIndex;
   }
 
   savedTime(): Promise<number | undefined> {
@@ -127,8 +125,8 @@ export class SqliteStore implements Store {
     });
   }
 
-  load(token: Token): Promise<Cluster | Tombstone | undefined> {
-    return settle(this.#path, () => {
+  load(token: Token): Cluster | Tombstone | undefined {
+    return explained(this.#path, () => {
       const createdIndex = this.#tokens.find(token);
       const row = createdIndex === undefined ? undefined : this.#sql.cluster.get(createdIndex);
       return row && (toTombstone(row) ?? this.#loadCluster(row));
@@ -159,6 +157,11 @@ export class SqliteStore implements Store {
     return settle(this.#path, () => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
   }
 
+  /**
+   * Stores the changes atomically and records `index` as the last event. Resolves once they would survive a power cut.
+   * @throws EnvironmentError if the disk fails. Nothing was stored.
+   * @throws RejectedChangeError if one change is at fault. Nothing was stored, and the others can be retried.
+   */
   commit(changes: readonly Change[], index: number): Promise<void> {
     return settle(this.#path, () => {
       assert(
@@ -214,7 +217,11 @@ export class SqliteStore implements Store {
     });
   }
 
-  search(afterCreatedIndex: number, query: Partial<TokenQuery>): ReturnType<Store["search"]> {
+  /** Returns at least the matches among the next few tokens. `until` is the index to continue after, if more may follow. */
+  search(
+    afterCreatedIndex: number,
+    query: Partial<TokenQuery>,
+  ): Promise<{ readonly clusters: readonly Cluster[]; readonly until: number | undefined }> {
     return settle(this.#path, () => {
       this.#search ??= prepareSearch(this.#db);
       const { rows, until } = this.#search(afterCreatedIndex, query);
@@ -318,12 +325,12 @@ export class SqliteStore implements Store {
         after.label ?? null,
         after.createdBy ?? null,
         after.ownerKeyHash ?? null,
+        after.isTokenLabel === true ? 1 : null,
         after.srvName ?? null,
         after.createdFrom ?? null,
         after.idempotencyHash ?? null,
         after.parametersHash ?? null,
       );
-      if (after.isTokenLabel === true) sql.setTokenLabel.run(after.createdIndex);
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
       else this.#tokens.addCustom(after.token, after.createdIndex);
     } else if (before.sealedIndex !== after.sealedIndex) {

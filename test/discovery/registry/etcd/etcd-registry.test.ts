@@ -78,15 +78,11 @@ function resolverOf({ discovery }: FrontEnd): (domain: string) => Promise<number
   };
 }
 
-async function expiredAt({ registry, machine }: FrontEnd, now: number): Promise<Token[] | "locked"> {
+async function expiredAt({ registry }: FrontEnd, now: number): Promise<Token[] | "locked"> {
   let found: Token[] | "locked" = "locked";
-  await registry.housekeep(
-    async (tokens) => {
-      found = (await tokens.expired(now, 1)).map(({ token }) => token);
-    },
-    now,
-    machine.life.signal,
-  );
+  await registry.housekeep(async (tokens) => {
+    found = (await tokens.expired(now, 1)).map(({ token }) => token);
+  });
   return found;
 }
 

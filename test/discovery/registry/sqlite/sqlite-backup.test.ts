@@ -57,7 +57,7 @@ test("a running service's registry is backed up through its socket, and stays wr
   copy.close();
 
   const restored = await openSqliteStore(target);
-  expect(await restored.load(newCluster(3).token)).toEqual(newCluster(3));
+  expect(restored.load(newCluster(3).token)).toEqual(newCluster(3));
   await restored.close();
   await listener.close();
   expect(existsSync(backupSocketOf(registry))).toBe(false);
@@ -95,12 +95,12 @@ test("a backup onto the registry itself is rejected", async () => {
 
 test("a restored backup skips a billion indexes, so that it reuses none", async () => {
   const { registry, target, store } = await openPlace();
-  const copiedAt = await store.lastIndex();
+  const copiedAt = store.lastIndex;
   await store.close();
   await backUpSqlite(registry, target);
   const restored = await openSqliteStore(target);
   onTestFinished(() => restored.close());
-  const leap = (await restored.lastIndex()) - copiedAt;
+  const leap = restored.lastIndex - copiedAt;
   expect(leap).toBe(1_000_000_000);
   // Secondaries take a serial for a later one up to here (RFC 1982 §3.2).
   expect(leap).toBeLessThan(2 ** 31);

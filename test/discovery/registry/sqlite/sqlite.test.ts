@@ -16,9 +16,9 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
+import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
-import type { Store } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
@@ -46,7 +46,7 @@ async function environmentError(work: Promise<unknown>): Promise<EnvironmentErro
 }
 
 /** Opens a store and closes it with the test. */
-async function opened(path: string): Promise<Store> {
+async function opened(path: string): Promise<SqliteStore> {
   const store = await openSqliteStore(path);
   onTestFinished(async () => {
     // The test may have closed it already.
@@ -85,7 +85,7 @@ describe("the registry file", () => {
     await store.commit([save(cluster)], 2);
     await store.close();
     expect(existsSync(`${path}-wal`)).toBe(false);
-    expect(await (await opened(path)).load(cluster.token)).toEqual(cluster);
+    expect((await opened(path)).load(cluster.token)).toEqual(cluster);
   });
 
   test("is opened with full sync, WAL mode, an exclusive lock and foreign keys", () => {
@@ -257,7 +257,7 @@ describe("migrations", () => {
     db.close();
     const store = await openSqliteStore(path);
     onTestFinished(() => store.close());
-    expect(await store.load(token)).toMatchObject({ kind: "minted", size: 1, members: [{ name: "a" }] });
+    expect(store.load(token)).toMatchObject({ kind: "minted", size: 1, members: [{ name: "a" }] });
   });
 
   test("are rolled back together if one fails", () => {
@@ -286,7 +286,7 @@ describe("migrations", () => {
              UPDATE registry SET last_index = 3, indexed_until = 2`);
     db.close();
     const store = await opened(path);
-    for (const token of tokens) expect(await store.load(token)).toMatchObject({ token, isTokenLabel: true });
+    for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
   });
 
   test("that were already applied are skipped", () => {
@@ -335,16 +335,16 @@ describe("the SQLite store", () => {
     expect(full.message).toContain("the disk is full");
     expect(kept).toBeGreaterThan(100);
     expect((await environmentError(store.checkWritable())).code).toBe("disk_full");
-    expect(await store.lastIndex()).toBe(kept + 1);
-    expect(await store.load(numbered(kept).token)).toEqual(numbered(kept));
-    expect(await store.load(numbered(kept + 1).token)).toBeUndefined();
+    expect(store.lastIndex).toBe(kept + 1);
+    expect(store.load(numbered(kept).token)).toEqual(numbered(kept));
+    expect(store.load(numbered(kept + 1).token)).toBeUndefined();
 
     expect(spawnSync("mount", ["-o", "remount,size=30m", mount]).status).toBe(0);
     await store.checkWritable();
     await store.commit([save(numbered(kept + 1))], kept + 2);
     await store.close();
     const again = await opened(path);
-    expect(await again.lastIndex()).toBe(kept + 2);
+    expect(again.lastIndex).toBe(kept + 2);
     expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
   });
 
@@ -365,6 +365,6 @@ describe("the SQLite store", () => {
     const error = await environmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_read_only");
     expect(spawnSync("mount", ["-o", "remount,rw", mount]).status).toBe(0);
-    expect(await (await opened(path)).load(cluster.token)).toEqual(cluster);
+    expect((await opened(path)).load(cluster.token)).toEqual(cluster);
   });
 });
