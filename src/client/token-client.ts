@@ -6,13 +6,13 @@ import { type TokenService, tokenService } from "./http/token-service.ts";
 import type { TokenProtocol } from "./registration/token-protocol.ts";
 import { v2Protocol } from "./v2/protocol.ts";
 import { readV2 } from "./v2/requests.ts";
-import { badEndpoint, EMPTY_RESPONSE, ErrorCode, type Failure, type Listing } from "./v2/response.ts";
+import { badEndpoint, EMPTY_RESPONSE, type Failure, type Listing, V2_ERROR } from "./v2/response.ts";
 import type { DiscoveryV3Config } from "./v3/config.ts";
 import { v3Protocol } from "./v3/protocol.ts";
 import { readV3 } from "./v3/registry.ts";
 
 /** The values of etcd's `--discovery…` flags. */
-export interface TokenSettings {
+export interface DiscoveryFlags {
   readonly discovery: string;
   readonly discoveryProxy: string;
   readonly discoveryV3: DiscoveryV3Config | undefined;
@@ -31,7 +31,7 @@ export class TokenClient {
 
   /** @param tls For a discovery URL. A v3 token has its own settings. */
   constructor(
-    { discovery, discoveryProxy, discoveryV3: v3 }: TokenSettings,
+    { discovery, discoveryProxy, discoveryV3: v3 }: DiscoveryFlags,
     tls: TlsFiles,
     signal: AbortSignal,
   ) {
@@ -61,7 +61,7 @@ function listingIn(response: Listing | Failure): Listing | undefined {
   if (response.type === "foreign") throw badEndpoint(response.reason);
   if (response.type !== "refused")
     throw unavailable(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
-  if (response.errorCode === ErrorCode.keyNotFound) return undefined;
+  if (response.errorCode === V2_ERROR.keyNotFound) return undefined;
   throw new RefusedError("refused_by_service", response.sentence);
 }
 

@@ -107,6 +107,7 @@ function failedFlags(error: unknown, early: Logger): number {
   return 1;
 }
 
+/** Runs a member or a proxy. A signal ends the process, and any other end returns the exit code. */
 export async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   const logger = log.logger.named(CALLER);
   const starting = new AbortController();

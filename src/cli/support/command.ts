@@ -32,6 +32,7 @@ interface CommandDefinition<G extends FlagGroups> extends Omit<Manual, "subcomma
   ) => number | Promise<number>;
 }
 
+/** Adds the parsing of flags and variables, `--help` and the warnings to `run`. Bad usage rejects with a UsageError. */
 export function defineCommand<G extends FlagGroups>(definition: CommandDefinition<G>): Command {
   const { flags, help, examples, argumentsMax = 0, wrapsProgram, run } = definition;
   return {

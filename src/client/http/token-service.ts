@@ -66,6 +66,7 @@ export function bearer(key: string | undefined): Record<string, string> {
   return key === undefined ? {} : { authorization: `Bearer ${key}` };
 }
 
+/** Whether a retry may help: a server error or a rate limit. */
 export function isTemporary({ status }: HttpResponse): boolean {
   return status >= 500 || status === 429;
 }

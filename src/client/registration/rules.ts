@@ -39,6 +39,7 @@ export interface RegistrationProgress {
   readonly names: readonly string[];
 }
 
+/** @param members In the order of registration. Those beyond `size` are proxies, and are left out. */
 export function progressOf(size: number, members: readonly Registration[]): RegistrationProgress {
   return {
     size,

@@ -36,6 +36,7 @@ export interface RegistrationContext {
   readonly signal: AbortSignal;
 }
 
+/** Runs `protocol.register`, with its errors, and logs each change of the member list. An empty name marks a proxy. */
 export function clusterByToken(
   protocol: TokenProtocol,
   member: Registrant,

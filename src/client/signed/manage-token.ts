@@ -4,11 +4,13 @@ import type { TokenSettings } from "#wire/signed/messages.ts";
 import { nextReport, type ReportContent, votersIn } from "./next-report.ts";
 import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
 
+/** The default founding window of a new token. */
 export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
 
 export const OPEN_TOKEN_SIZE =
   "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that";
 
+/** Signs a descriptor that lets machines found the cluster for `windowMs`. The read only learns the service's time. */
 export async function createToken(
   token: Reporter["token"],
   settings: TokenSettings,

@@ -21,11 +21,11 @@ import {
 import {
   badEndpoint,
   EMPTY_RESPONSE,
-  ErrorCode,
   type Listing,
   type NodeResponse,
   type TokenNode,
   type TokenResponse,
+  V2_ERROR,
 } from "./response.ts";
 
 export type TokenRequest =
@@ -146,7 +146,7 @@ export class V2Registration {
 
   #refused(response: TokenResponse & { readonly type: "refused" }, random: number): Step {
     const { errorCode, sentence } = response;
-    if (errorCode === ErrorCode.keyNotFound) {
+    if (errorCode === V2_ERROR.keyNotFound) {
       throw new RefusedError(
         "token_unknown",
         `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` +
@@ -154,9 +154,9 @@ export class V2Registration {
       );
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
-    if (errorCode === ErrorCode.raftInternal) return this.#tryAgain(sentence, random);
-    if (errorCode === ErrorCode.eventIndexCleared) return this.#send({ type: "read" });
-    if (errorCode !== ErrorCode.nodeExists || this.#pending.type !== "register")
+    if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(sentence, random);
+    if (errorCode === V2_ERROR.eventIndexCleared) return this.#send({ type: "read" });
+    if (errorCode !== V2_ERROR.nodeExists || this.#pending.type !== "register")
       throw new RefusedError("refused_by_service", sentence);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
     if (this.#mayHaveRegistered) return this.#send({ type: "read" });

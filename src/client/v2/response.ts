@@ -53,7 +53,8 @@ export type Failure =
 
 export type TokenResponse = NodeResponse | Listing | Failure;
 
-export const ErrorCode = {
+/** The codes of etcd's v2 errors that the client reacts to. */
+export const V2_ERROR = {
   keyNotFound: 100,
   nodeExists: 105,
   raftInternal: 300,

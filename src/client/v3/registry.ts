@@ -36,6 +36,7 @@ export async function readRegistry(
 
 export const folderOf = (token: string): string => join("/_etcd/registry", token);
 
+/** Like etcd, the client skips a key that holds no `NAME=URL`. */
 export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
   key.startsWith(`${folder}/members/`) && value.includes("=");
 

@@ -87,17 +87,15 @@ export class Notifier {
     state.attempts = 0;
     const waitMs = state.sentAt + this.#times.intervalMs - performance.now();
     if (waitMs > 0) this.#schedule(zone, state, waitMs);
-    else this.#send(zone);
+    else this.#send(zone, state);
   }
 
   #schedule(zone: string, state: ZoneState, ms: number): void {
     clearTimeout(state.timer);
-    state.timer = setTimeout(() => this.#send(zone), ms);
+    state.timer = setTimeout(() => this.#send(zone, state), ms);
   }
 
-  #send(zone: string): void {
-    const state = this.#zones.get(zone);
-    if (state === undefined) return;
+  #send(zone: string, state: ZoneState): void {
     if (state.attempts === 0) state.id = randomInt(0x1_0000);
     state.attempts++;
     state.sentAt = performance.now();

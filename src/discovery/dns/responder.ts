@@ -1,6 +1,6 @@
 /** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
 
-import { getRandomValues } from "node:crypto";
+import { randomInt } from "node:crypto";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
@@ -278,8 +278,9 @@ export class Responder {
   }
 }
 
+/** Returns 32 random bits for a hash function, so that an attacker cannot choose inputs that collide. */
 export function randomSeed(): number {
-  return getRandomValues(new Uint32Array(1))[0] ?? 0;
+  return randomInt(2 ** 32);
 }
 
 /** Whether both a custom token and a cluster's own domain can have this name. */

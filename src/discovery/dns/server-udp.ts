@@ -53,17 +53,16 @@ export class UdpServer {
     if (from.port === 0) return;
     const reply = this.#answer(query, from.address);
     if (reply instanceof Promise) this.#sendLater(reply, from);
-    else if (reply !== undefined) this.#send(reply, from);
+    else this.#send(reply, from);
   }
 
   #sendLater(reply: Promise<DnsReply>, to: RemoteInfo): void {
-    const sent = reply
-      .then((late) => (late === undefined || this.#isClosed ? undefined : this.#send(late, to)))
-      .finally(() => this.#inFlight.delete(sent));
+    const sent = reply.then((late) => this.#send(late, to)).finally(() => this.#inFlight.delete(sent));
     this.#inFlight.add(sent);
   }
 
-  #send(reply: Buffer, to: RemoteInfo): void {
+  #send(reply: DnsReply, to: RemoteInfo): void {
+    if (reply === undefined || this.#isClosed) return;
     // No callback is needed. To the client, a failed send is a lost datagram, which it retries.
     this.socket.send(reply, 0, reply.length, to.port, to.address);
   }

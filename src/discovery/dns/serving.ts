@@ -20,6 +20,7 @@ export interface RateSettings {
 /** Indexes into a thread's statistics, which are in shared memory and written only by that thread. */
 export const STAT = { queries: 0, rateLimited: 1, hits: 2, misses: 3, bytes: 4 } as const;
 
+/** Allocates the statistics of one thread, in shared memory. */
 export function createStats(): Float64Array {
   return new Float64Array(new SharedArrayBuffer(Object.keys(STAT).length * Float64Array.BYTES_PER_ELEMENT));
 }
@@ -112,6 +113,7 @@ export async function serveUdp(
   return { stats: [stats], close };
 }
 
+/** Counts each query, and applies `--dns-rate-limit` before `respond` sees it. */
 export function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
   const limiter = rate.perSecond === 0 ? undefined : new ResponseRateLimiter(rate.perSecond, rate.table);
   const truncations = new TruncationBudget();

@@ -70,13 +70,28 @@ export class ZoneTransfers {
     const startedAt = performance.now();
     try {
       const soa = responder.soa(zone);
-      let records = 0;
-      let bytes = 0;
-      for await (const message of messages(query, zone.name, transferSets(responder, zone, soa))) {
-        records += message.records;
-        bytes += message.bytes.length;
-        yield message.bytes;
+      let writer = startMessage(query, zone.name);
+      let [records, bytes] = [0, 0];
+      const finish = (): Uint8Array => {
+        const message = finishMessage(writer, query);
+        bytes += message.length;
+        return message;
+      };
+      // A transfer starts and ends with the SOA record (RFC 5936 §2.2).
+      for (const sets of [[soa], responder.zoneRecords(zone), [soa]]) {
+        for await (const set of sets) {
+          records += set.data.length;
+          if (writer.add("answer", set)) continue;
+          yield finish();
+          writer = startMessage(query);
+          const fits = writer.add("answer", set);
+          assert(
+            fits,
+            () => `${set.data.length} ${set.type} records of ${set.name} do not fit in one message`,
+          );
+        }
       }
+      yield finish();
       this.completed++;
       const serial = soa.data[0]?.serial;
       const tookMs = Math.round(performance.now() - startedAt);
@@ -89,48 +104,17 @@ export class ZoneTransfers {
 
 /** Builds the reply for a client that is up to date (RFC 1995 §2). */
 function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
-  const writer = startMessage(query, zone.name, true);
+  const writer = startMessage(query, zone.name);
   writer.add("answer", soa);
   return finishMessage(writer, query);
 }
 
-/** A transfer starts and ends with the SOA record (RFC 5936 §2.2). */
-async function* transferSets(
-  responder: Pick<Responder, "zoneRecords">,
-  zone: Zone,
-  soa: RRset,
-): AsyncGenerator<RRset> {
-  yield soa;
-  yield* responder.zoneRecords(zone);
-  yield soa;
-}
-
-/** Packs record sets into messages. Only the first message repeats the question. */
-async function* messages(
-  query: Query,
-  zone: string,
-  sets: AsyncIterable<RRset>,
-): AsyncGenerator<{ readonly bytes: Uint8Array; readonly records: number }> {
-  let writer = startMessage(query, zone, true);
-  let records = 0;
-  for await (const set of sets) {
-    if (!writer.add("answer", set)) {
-      yield { bytes: finishMessage(writer, query), records };
-      writer = startMessage(query, zone, false);
-      records = 0;
-      const fits = writer.add("answer", set);
-      assert(fits, () => `${set.data.length} ${set.type} records of ${set.name} do not fit in one message`);
-    }
-    records += set.data.length;
-  }
-  yield { bytes: finishMessage(writer, query), records };
-}
-
-function startMessage(query: Query, zone: string, withQuestion: boolean): MessageWriter {
+/** @param zone Only the first message of a reply repeats the question. */
+function startMessage(query: Query, zone?: string): MessageWriter {
   const flags = FLAG.QR | FLAG.AA | (query.flags & FLAG.RD);
   const header = { id: query.id, flags, opcode: OPCODE.QUERY, rcode: RCODE.NOERROR };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);
-  if (withQuestion) writer.question(zone, query.type);
+  if (zone !== undefined) writer.question(zone, query.type);
   return writer;
 }
 

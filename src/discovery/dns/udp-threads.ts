@@ -74,17 +74,11 @@ export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpSe
   return { stats: all.map(({ stats }) => stats), close };
 }
 
-interface Thread {
-  readonly worker: Worker;
-  readonly listening: Promise<void>;
-  readonly ended: Promise<void>;
-}
-
 function listenOnThread(
   workerData: ThreadData,
   discovery: ClusterSource,
   onError: (error: unknown) => void,
-): Thread {
+): { worker: Worker; listening: Promise<void>; ended: Promise<void> } {
   const worker = startThread(import.meta.url, "udp-thread", { workerData, name: "dns-udp" });
   const listening = Promise.withResolvers<void>();
   const ended = new Promise<void>((resolve) => {

@@ -93,7 +93,7 @@ export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }
     ttl: STABLE_TTL_SECONDS,
     data: [
       {
-        mname: primaryOf(zone),
+        mname: zone.records.find((set) => set.type === "NS")?.data[0] ?? `ns.${zone.name}`,
         rname: `hostmaster.${zone.name}`,
         serial: serialOf(index),
         refresh: REFRESH_SECONDS,
@@ -113,11 +113,6 @@ export function negativeSoaOf(zone: Zone): RRset {
 /** Serials have 32 bits and may wrap around (RFC 1982). */
 export function serialOf(index: number): number {
   return index % 0x1_0000_0000;
-}
-
-function primaryOf(zone: Zone): string {
-  const ns = zone.records.find((set) => set.type === "NS");
-  return ns?.data[0] ?? `ns.${zone.name}`;
 }
 
 function apexRecords(name: string, servers: readonly string[], addresses: readonly string[]): RRset[] {

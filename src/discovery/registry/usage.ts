@@ -22,6 +22,7 @@ export interface Account {
 const CACHED_ACCOUNTS_MAX = 1000;
 const accounts = new Map<string, Account>();
 
+/** @param given An IP address. @returns names such as `10.0.1.5` and `10.0.1.0/24`. */
 export function accountOf(given: string): Account {
   const cached = accounts.get(given);
   if (cached !== undefined) return cached;

@@ -27,6 +27,7 @@ export const PICTURES: ReadonlyMap<string, Buffer<ArrayBuffer>> = new Map(
     .map((file) => [file, readFileSync(join(FOLDER, file))]),
 );
 
+/** Maps a path below `docs/` to its key in `DOCUMENTS`. */
 export function pageNameOf(file: string): string {
   return file.replace(/(?:^README)?\.md$/, "");
 }

@@ -3,6 +3,7 @@ import { html } from "hono/html";
 import type { Markup, PageContent } from "./page.ts";
 import { sentence, verdict } from "./status.ts";
 
+/** @param root See `Page.root`. */
 export function notFoundPage(root: string): PageContent {
   const title = "Page not found";
   return {

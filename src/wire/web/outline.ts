@@ -24,6 +24,7 @@ export interface Outline {
   readonly parts: ReadonlyMap<object, Part>;
 }
 
+/** Lets other work run between the blocks of a long document. */
 export async function outlineOf(source: string): Promise<Outline> {
   const { Lexer, Marked } = await loadMarked();
   // Bare URLs are examples, such as a default listen address, so they do not become links.
@@ -78,6 +79,7 @@ function anchorOf(heading: string): string {
     .replaceAll(" ", "-");
 }
 
+/** Returns the words without markup and HTML comments. The result is not escaped. */
 export function plainText(token: Token | Tokens.TableCell): string {
   if ("tokens" in token) return (token.tokens ?? []).map(plainText).join("");
   return "text" in token && !token.text.startsWith("<!--") ? String(token.text) : " ";

@@ -15,6 +15,7 @@ const UNITS = [
 /** Characters of a problem in the list, which also omits the remedy. `token show` has the whole text. */
 const PROBLEM_LENGTH_MAX = 100;
 
+/** @param now Milliseconds since 1970. */
 export function listText(tokens: readonly TokenSummary[], now: number): string {
   return table([
     ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "AGE", "EXPIRES", "PROBLEM"],

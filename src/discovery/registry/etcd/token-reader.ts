@@ -31,11 +31,11 @@ interface Pin {
 }
 
 /** DNS has its own lane with one request in flight, so that a flood of random names delays only DNS. */
-export type Lane = "members" | "dns";
+export type ReadLane = "members" | "dns";
 
 export class TokenReader {
   readonly #link: StoreLink;
-  readonly #lanes: Readonly<Record<Lane, Batcher<RangeQuery, RangeResult>>>;
+  readonly #lanes: Readonly<Record<ReadLane, Batcher<RangeQuery, RangeResult>>>;
   /** Reads that have not been sent. A request must not share a read that was sent before the request arrived. */
   readonly #unsent = new Map<string, Promise<RangeResult>>();
   readonly #cache = new LRUCache<Token, TokenVersion>({
@@ -53,7 +53,7 @@ export class TokenReader {
 
   constructor(link: StoreLink) {
     this.#link = link;
-    const lane = (name: Lane, inFlightMax: number): Batcher<RangeQuery, RangeResult> =>
+    const lane = (name: ReadLane, inFlightMax: number): Batcher<RangeQuery, RangeResult> =>
       new Batcher(link, {
         inFlightMax,
         send: async (queries) => {
@@ -79,7 +79,7 @@ export class TokenReader {
   }
 
   /** A linearizable read, which also includes every change that the watch has delivered. @throws StoreError */
-  read(token: Token, lane: Lane = "members"): Promise<TokenVersion> {
+  read(token: Token, lane: ReadLane = "members"): Promise<TokenVersion> {
     return this.pinning(token, async () => {
       for (;;) {
         const { pairs, revision } = await this.#find(token, lane);
@@ -90,7 +90,7 @@ export class TokenReader {
   }
 
   /** A token never moves between its two possible keys, so the reads need not share a revision. */
-  async #find(token: Token, lane: Lane): Promise<RangeResult> {
+  async #find(token: Token, lane: ReadLane): Promise<RangeResult> {
     const { layout } = this.#link;
     const hashed = await this.range({ key: layout.token(token) }, lane);
     if (hashed.pairs.length > 0 || !isMintedToken(token)) return hashed;
@@ -99,7 +99,7 @@ export class TokenReader {
   }
 
   /** A linearizable read. Queries with the same `key` must be equal. @throws StoreError */
-  async range(query: RangeQuery, lane: Lane): Promise<RangeResult> {
+  async range(query: RangeQuery, lane: ReadLane): Promise<RangeResult> {
     this.#link.checkUp();
     const name = lane + query.key;
     const result = this.#unsent.get(name) ?? this.#lanes[lane].add(query, Buffer.byteLength(query.key));
@@ -167,6 +167,7 @@ export class TokenReader {
   }
 }
 
+/** Whether the key exists, but its value is damaged or has a newer format. */
 export function isUnreadable({ modRevision, record }: TokenVersion): boolean {
   return modRevision !== 0 && record === undefined;
 }

@@ -118,6 +118,7 @@ export function parseRecord(token: Token, value: string): TokenRecord | undefine
   return isOld ? { ...record, state: { ...state, isTokenLabel: true } } : record;
 }
 
+/** @returns undefined for a tombstone or a missing record. */
 export function clusterIn(record: TokenRecord | undefined): Cluster | undefined {
   return isCluster(record?.state) ? record.state : undefined;
 }

@@ -3,7 +3,7 @@
 import { type TokenService, tokenService } from "#client/http/token-service.ts";
 import { tokenIn } from "#client/http/token-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
-import { ErrorCode, type Failure } from "#client/v2/response.ts";
+import { type Failure, V2_ERROR } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { httpUrlsOf, readV3 } from "#client/v3/registry.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
@@ -64,7 +64,7 @@ function failureOf(answer: Exclude<Failure, { readonly type: "unavailable" }>): 
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.reason };
     case "refused":
-      return answer.errorCode === ErrorCode.keyNotFound
+      return answer.errorCode === V2_ERROR.keyNotFound
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.sentence };
     default:
