@@ -1,5 +1,7 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
+
 import type { Logger } from "#lib/log/logger.ts";
+import { timerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 
 /** With a refresh interval of this or more, a proxy without endpoints asks again every second. */
@@ -49,6 +51,7 @@ export class Endpoints {
   }
 
   #schedule(): void {
+    if (this.#closed) return;
     const { refreshIntervalMs, logger } = this.#options;
     const available = this.available();
     if (available.length > 0 && !this.#hasFound) {
@@ -58,7 +61,7 @@ export class Endpoints {
     const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
     this.#timer = setTimeout(
       () => void this.#refresh().then(() => this.#schedule()),
-      isSoon ? WITHOUT_ENDPOINTS_MS : refreshIntervalMs,
+      isSoon ? WITHOUT_ENDPOINTS_MS : timerMs(refreshIntervalMs),
     );
   }
 
@@ -101,7 +104,7 @@ class WatchedEndpoint {
     this.#timer = setTimeout(() => {
       this.isAvailable = true;
       this.#logger.info("marked endpoint available, to retest connectivity", { endpoint });
-    }, this.#failureWaitMs);
+    }, timerMs(this.#failureWaitMs));
   }
 
   close(): void {

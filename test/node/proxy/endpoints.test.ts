@@ -124,3 +124,23 @@ test("closed proxy endpoints leave no timer and stop refreshing", async () => {
   expect(vi.getTimerCount()).toBe(0);
   expect(asked()).toBe(1);
 });
+
+test("proxy endpoints that are closed during a refresh do not refresh again", async () => {
+  const answers: ((urls: readonly string[]) => void)[] = [];
+  const opening = open({ fetchUrls: () => new Promise((resolve) => answers.push(resolve)) });
+  answers.shift()?.(M);
+  const { endpoints } = await opening;
+  await vi.advanceTimersByTimeAsync(30_000);
+  endpoints.close();
+  answers.shift()?.(M);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("a proxy's refresh interval and failure wait may exceed the range of a timer", async () => {
+  const { endpoints, asked } = await open({ refreshIntervalMs: 2 ** 32, failureWaitMs: 2 ** 32 });
+  endpoints.available()[0]?.fail();
+  await vi.advanceTimersByTimeAsync(100);
+  expect([asked(), urlsOf(endpoints)]).toEqual([1, M.slice(1)]);
+  endpoints.close();
+});
