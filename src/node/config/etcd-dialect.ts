@@ -74,7 +74,7 @@ export function withEtcdVariables(
     }
     note("info", "recognized and used environment variable", {
       "variable-name": variable,
-      "variable-value": text,
+      "variable-value": shownValue(variable, text),
     });
   }
   for (const [variable, text] of Object.entries(environment)) {
@@ -82,12 +82,15 @@ export function withEtcdVariables(
     // etcd needs this variable on unsupported processors. quorate has no such check.
     if (variable === "ETCD_UNSUPPORTED_ARCH") continue;
     note("warn", "unrecognized environment variable", {
-      "environment-variable": `${variable}=${text}`,
+      "environment-variable": `${variable}=${shownValue(variable, text)}`,
       hint: `the variable is ignored${suggestion("", variable, variables.keys())}`,
     });
   }
   return { given, notes };
 }
+
+const shownValue = (variable: string, text: string): string =>
+  variable.includes("PASSWORD") ? "SECRET" : text;
 
 function flagError(problem: FlagProblem): RefusedError {
   switch (problem.type) {

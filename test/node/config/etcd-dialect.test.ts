@@ -4,6 +4,7 @@ import { boolean, text } from "#lib/flags/flags.ts";
 import { goDuration, goInteger, goList } from "#lib/flags/go-values.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#node/config/node-flags.ts";
 
 const FLAGS = {
   name: text("", "default"),
@@ -137,4 +138,11 @@ describe("environment variables", () => {
       },
     ]);
   });
+});
+
+test("the log names variables that hold a password, but not their values", () => {
+  const environment = { ETCD_DISCOVERY_PASSWORD: "hunter2", ETCD_ROOT_PASSWORD: "hunter2" };
+  const logged = JSON.stringify(withEtcdVariables(NODE_FLAGS, new Map(), environment).notes);
+  expect(logged).toMatch(/ETCD_DISCOVERY_PASSWORD.*ETCD_ROOT_PASSWORD/);
+  expect(logged).not.toContain("hunter2");
 });
