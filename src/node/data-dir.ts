@@ -47,6 +47,7 @@ export function forgetProxy(dataDir: string): void {
   }
 }
 
+/** Wraps a file system error as EnvironmentError data_dir. */
 export function inaccessible(cause: unknown): EnvironmentError {
   return new EnvironmentError("data_dir", `cannot access data directory: ${messageOf(cause)} (--data-dir)`, {
     cause,

@@ -57,6 +57,7 @@ export function nodeWording(): Wording {
   };
 }
 
+/** Returns new rules by log message. They share state, such as the members seen so far. */
 export function nodeRules(): Readonly<Record<string, Rule>> {
   return { ...discoveryRules(), ...memberRules() };
 }

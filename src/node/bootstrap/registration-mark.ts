@@ -15,6 +15,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
 
+/** The mark of an open token. Its `put` throws EnvironmentError data_dir. */
 export function registrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
   return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };

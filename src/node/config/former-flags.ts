@@ -29,6 +29,7 @@ const RENAMED = [
   "watch-progress-notify-interval",
 ];
 
+/** Declares the former names. Each one parses like its successor in `current`. */
 export function formerFlags(current: NodeFlags): NodeFlags {
   const flags: Record<string, NodeFlag<unknown>> = {};
   const add = (name: string, flag: NodeFlag<unknown>, successor: string): void => {

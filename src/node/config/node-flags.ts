@@ -361,6 +361,7 @@ const GROUPS = {
 
 const FLAGS = flagsOf(GROUPS);
 const FORMER_FLAGS = formerFlags(FLAGS);
+/** The flags by etcd's section titles. `nodeHelpGroups` rearranges them for the help. */
 export const NODE_FLAG_GROUPS: Readonly<Record<string, typeof NODE_FLAGS>> = {
   ...GROUPS,
   "Names before etcd 3.6": FORMER_FLAGS,

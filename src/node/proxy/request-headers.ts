@@ -32,6 +32,7 @@ export interface ForwardedRequest {
   readonly bodyBytes: number | undefined;
 }
 
+/** Returns alternating names and values, with Host first and the client added to X-Forwarded-For. */
 export function requestHeaders({
   rawHeaders,
   clientAddress,

@@ -52,6 +52,7 @@ const EXPIRED_TOKEN: readonly string[] = [
   RPC_ERRORS.invalidAuthToken.message,
   RPC_ERRORS.authOldRevision.message,
 ];
+/** The messages of the errors that a new token may cure. */
 export const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
 
 export class GrpcClient {

@@ -156,6 +156,7 @@ export function serverStream<Request, Response>(
   };
 }
 
+/** A method with many requests and responses. Its handler runs as soon as the headers have arrived. */
 export function bidiStream<Request, Response>(
   decode: Decode<Request>,
   encode: Encode<Response>,

@@ -14,6 +14,7 @@ interface WaitingCall {
 /** A decoded request may be this many times as large as its message. The estimate of its response is also a bound. */
 const DECODED_FACTOR = 32;
 
+/** The transports recognize this instance, and ask the client to retry after one second. */
 export const NO_ROOM: RpcError = new RpcError(
   Code.resourceExhausted,
   "grpc: too many requests wait for memory, and this one was not executed; read earlier responses and retry in 1s",

@@ -14,6 +14,7 @@ const writer = new Writer();
 /** Blocks are large because a log holds many thousands of requests. */
 const slab = new Slab(64 * 1024);
 
+/** The result shares its buffer with other requests, and keeps all of it alive. */
 export function encodeRequest(request: Request): Uint8Array {
   writer.uint64(1, request.id);
   writer.string(2, request.method);

@@ -145,6 +145,7 @@ const TEXTS = {
 type Texts = typeof TEXTS;
 type RpcErrorName = { [Name in keyof Texts]: keyof Texts[Name] }[keyof Texts];
 
+/** Within a server, compare these by identity. An error that a client has received matches only by its message. */
 export const RPC_ERRORS: Readonly<Record<RpcErrorName, RpcError>> = Object.fromEntries(
   Object.entries(TEXTS).flatMap(([code, texts]) =>
     Object.entries(texts).map(([name, text]) => [name, new RpcError(Code[code as keyof Texts], text)]),

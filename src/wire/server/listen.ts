@@ -22,14 +22,6 @@ export interface ListenOptions {
 const BACKLOG = 4096;
 
 /**
- * Binds without a lookup. After a lookup, Node compiles its pattern for IPv6 addresses, which slows down every
- * start. Node 22 lacks the class.
- */
-const { BoundSocket } = process.getBuiltinModule("node:net") as {
-  readonly BoundSocket?: new (where: HostPort) => object;
-};
-
-/**
  * Replaces a stale socket file. The file is removed when the server closes.
  * @throws EnvironmentError listen_failed
  */
@@ -37,10 +29,7 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
   const { address, reusePort = false } = options;
   try {
     if ("path" in address) server.listen({ path: await freeSocketFile(address.path), backlog: BACKLOG });
-    else {
-      const where = { ...(await bindable(address)), reusePort };
-      server.listen(BoundSocket === undefined ? where : new BoundSocket(where), BACKLOG);
-    }
+    else server.listen({ ...(await bindable(address)), reusePort, backlog: BACKLOG });
     await once(server, "listening");
   } catch (error) {
     throw listenError(options, error);

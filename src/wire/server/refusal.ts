@@ -34,6 +34,7 @@ const STATUS: Readonly<Record<RefusalReason, string>> = {
   connect: "405 Method Not Allowed",
 };
 
+/** Returns the code and the reason phrase, such as `400 Bad Request`. */
 export const statusOf = (reason: RefusalReason): string => STATUS[reason];
 
 export function plainRefusal(reason: RefusalReason): HttpRefusal {

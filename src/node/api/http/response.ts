@@ -64,6 +64,7 @@ export function plainError(status: number, text: string, headers: HeaderList = [
   return { status, headers: [...headers, ...ERROR_HEADERS], body: `${text}\n` };
 }
 
+/** Go's `http.NotFound`. */
 export function notFound(): ApiResponse {
   return plainError(404, "404 page not found");
 }

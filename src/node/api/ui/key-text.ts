@@ -3,6 +3,7 @@
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { quoted, unquoted } from "#lib/go/quote.ts";
 
+/** Escapes backslashes, control characters and invalid UTF-8, so that `keyOfText` restores the bytes. */
 export function textOfKey(key: Uint8Array): string {
   return quoted(textOfRaw(key)).slice(1, -1).replaceAll('\\"', '"');
 }

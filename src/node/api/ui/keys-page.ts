@@ -26,6 +26,7 @@ const CRUMB_LENGTH_MAX = 512;
 /** Characters that a listing shows of a key that is too long to open. */
 const LONG_KEY_SHOWN = 100;
 
+/** Lists as many entries as fit into a page, and links to the rest. @param folder A key prefix, or "" for all keys. */
 export function levelPage(folder: string, level: Level, mayWrite: boolean): Content {
   const title = folder === "" || folder === "/" ? "Keys" : folder;
   const rows: Markup[] = [];

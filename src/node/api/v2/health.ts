@@ -24,6 +24,7 @@ export interface HttpHealthOptions {
   readonly logger: Logger;
 }
 
+/** Serves `/health`, with the parameters `exclude=ALARM` and `serializable=true`. */
 export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealthOptions): Handler {
   const check = async (query: string): Promise<string | undefined> => {
     const excluded = parameterValues(query, "exclude");

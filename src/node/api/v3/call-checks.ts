@@ -8,20 +8,16 @@ import { isBelowCluster } from "#node/membership/version.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { errorOfRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { GrpcMetrics } from "./grpc-metrics.ts";
 import type { V3NodePort } from "./node-port.ts";
-
-export interface ClientRequests {
-  /** @param version The API version that the client reports, if any. */
-  countRequest(type: "unary" | "stream", version: string | undefined): void;
-}
 
 export class CallChecks {
   readonly #node: V3NodePort;
-  readonly #metrics: ClientRequests;
+  readonly #metrics: GrpcMetrics;
   /** The last cluster version that passed the check. */
   #capable: string | undefined = undefined;
 
-  constructor(node: V3NodePort, metrics: ClientRequests) {
+  constructor(node: V3NodePort, metrics: GrpcMetrics) {
     this.#node = node;
     this.#metrics = metrics;
   }
@@ -58,6 +54,7 @@ function isMalformed(header = ""): boolean {
   return /[\x80-\xff]/.test(header) && !isUtf8(Buffer.from(header, "latin1"));
 }
 
+/** Whether the client wants an error from a member without a leader (etcd's `WithRequireLeader`). */
 export function needsLeader(call: Call): boolean {
   return call.metadata("hasleader") === "true";
 }

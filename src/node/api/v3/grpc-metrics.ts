@@ -12,7 +12,6 @@ import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import { goCodeName } from "#wire/proto/go-error-text.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
-import type { ClientRequests } from "./call-checks.ts";
 
 /** Clients can claim any version, so versions beyond this number are counted as "other". */
 const VERSIONS_MAX = 100;
@@ -21,7 +20,9 @@ const VERSION_LENGTH_MAX = 64;
 const CODES = Object.values(Code);
 const LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
-export interface GrpcMetrics extends ClientRequests {
+export interface GrpcMetrics {
+  /** @param version The API version that the client reports, if any. */
+  readonly countRequest: (type: "unary" | "stream", version: string | undefined) => void;
   /** Returns the counters of one method, which all its callers share. */
   readonly ofMethod: (path: string, type: RpcType) => MethodMetrics;
 }
@@ -134,7 +135,7 @@ function durationHistogram(metrics: Metrics): Histogram {
   );
 }
 
-function requestCounter(metrics: Metrics): ClientRequests["countRequest"] {
+function requestCounter(metrics: Metrics): GrpcMetrics["countRequest"] {
   const counts = { unary: new Map<string, number>(), stream: new Map<string, number>() };
   metrics.computedCounter(
     "etcd_server_client_requests_total",

@@ -15,6 +15,7 @@ export const REPLACED: RpcError = new RpcError(
 /** A response delays compactions for this long at most. It then continues until the next compaction. */
 const HOLD_MS = 60_000;
 
+/** Delays compactions from its creation until `release`, or for `HOLD_MS`. */
 export class Hold {
   readonly kv: KeySpace;
   readonly #node: V3NodePort;

@@ -23,6 +23,7 @@ const FIELD = {
 /** After this many steps, a further range is an error. Thousands of ranges could otherwise each read the whole keyspace. */
 const READ_STEPS_MAX = 10_000;
 
+/** Empties `range.kvs`. @throws RpcError resourceExhausted, like the other encoders here. */
 export function* rangePieces(range: OpenRange, header = range.header): Steps<Pieces> {
   const pieces = new Pieces();
   pieces.raw(rpc.encodeRangeResponse(rpc.newRangeResponse({ header })));

@@ -302,6 +302,7 @@ export class Sender {
   }
 }
 
+/** The five bytes before a gRPC message. @param flag 1 if the message is compressed. */
 export const messagePrefix = (flag: number, length: number): Uint8Array =>
   Uint8Array.of(flag, length >>> 24, length >>> 16, length >>> 8, length);
 

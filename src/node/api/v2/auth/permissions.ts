@@ -41,11 +41,14 @@ export class AuthRefusal extends Error {
   }
 }
 
+/** The name of both the user and the role that may do everything. */
 export const ROOT = "root";
+/** The role of requests without credentials. */
 export const GUEST = "guest";
 
 const EVERYTHING: KeyPatterns = { read: ["/*"], write: ["/*"] };
 export const ROOT_ROLE: V2Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
+/** Enabling auth creates this role, unless a guest role exists. */
 export const GUEST_ROLE: V2Role = { ...ROOT_ROLE, role: GUEST };
 
 /** The user `root` always has the role `root`. */
@@ -126,6 +129,7 @@ export function isEmpty(patterns: KeyPatterns | undefined): boolean {
 
 // ---- JSON
 
+/** Returns etcd's JSON byte for byte, because records are compared as text. */
 export function encodeUser({ user, password, roles, grant: granted, revoke: revoked }: V2User): string {
   let text = `{"user":${goString(user)}`;
   if (password !== "") text += `,"password":${goString(password)}`;

@@ -21,6 +21,7 @@ import { isShortMessage } from "./message-json.ts";
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
+/** The headers of a successful response, whether unary or streamed. */
 export const RESULT_HEADERS: HeaderList = [...JSON_HEADERS, "Grpc-Metadata-Content-Type", "application/grpc"];
 
 export interface GatewayStreamOptions extends GatewayCallOptions {
