@@ -51,7 +51,7 @@ test("the gRPC health check reports SERVING during defragmentation, unless confi
   expect(check(strict)).toBe(ServingStatus.notServing);
 });
 
-test("a gRPC health watch gets each change until it is canceled or the server stops", async () => {
+test("a gRPC health watch gets each change until it is canceled or the server stops", () => {
   vi.useFakeTimers();
   try {
     const opened = openApi({ stopGrpcOnDefrag: true });

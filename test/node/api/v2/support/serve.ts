@@ -39,7 +39,7 @@ export async function serveApi(
   });
   const server = await listen(api.listener);
   const metrics = await listen(api.metricsListener);
-  onTestFinished(async () => {
+  onTestFinished(() => {
     api.close();
     for (const each of [server, metrics]) {
       each.closeAllConnections();
