@@ -1,10 +1,8 @@
 /** Finds out which server listens at a URL where a member's v3 API was expected, for `ctl` and `doctor`. */
 
-import { EnvironmentError } from "#lib/errors.ts";
-import { requestMember } from "#wire/client/http-client.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
-import { tryGrpcCall } from "./try-grpc-call.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { ServerProbe } from "./server-probe.ts";
 
 export interface OtherServer {
   /** The code of doctor's finding. */
@@ -21,17 +19,17 @@ const PLAIN_URL = /"(https?:\/\/[\w.:[\]-]{1,260})"/g;
 const ENDPOINTS_MAX = 9;
 const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually on port 2379";
 
-/** @returns undefined for a member, and for a server that reveals nothing within `timeoutMs`. */
-export async function identifyServer(
-  url: string,
-  tls: ClientTls,
-  timeoutMs: number,
-): Promise<OtherServer | undefined> {
-  const [failure, version, proxy = "", members = ""] = await Promise.all([
-    statusFailure(url, tls, timeoutMs),
-    ...["/version", "/v2/config/local/proxy", "/members"].map((path) => bodyOf(url, path, tls, timeoutMs)),
+/** @returns undefined for a member, and for a server that reveals nothing in time. */
+export async function identifyServer(url: string, probe: ServerProbe): Promise<OtherServer | undefined> {
+  const bodyOf = async (path: string): Promise<string | undefined> => {
+    const response = await probe.get(url, path);
+    return response && (response.status === 200 ? response.body : "");
+  };
+  const [status, version, proxy = "", members = ""] = await Promise.all([
+    probe.call(url, Maintenance.Status, {}),
+    ...["/version", "/v2/config/local/proxy", "/members"].map(bodyOf),
   ]);
-  if (failure === undefined) return undefined;
+  if (!(status instanceof RpcError)) return undefined;
   if (members.startsWith('[{"id":'))
     return { code: "endpoint_peer_port", what: "is a peer port, not a client port", fix: USE_MEMBER };
   if (version?.startsWith('{"quorate":'))
@@ -47,7 +45,7 @@ export async function identifyServer(
       fix: `check the proxy's log and that the members are running, or ${USE_MEMBER}`,
     };
   // Our own proxy serves the same page as etcd's, but it does forward gRPC.
-  if (!NOT_GRPC.test(failure) || version === undefined) return undefined;
+  if (!NOT_GRPC.test(status.message) || version === undefined) return undefined;
   if (proxy.startsWith('{"endpoints":')) {
     const urls = Array.from(proxy.matchAll(PLAIN_URL), ([, each = ""]) => each).slice(0, ENDPOINTS_MAX);
     return {
@@ -60,28 +58,4 @@ export async function identifyServer(
     ? "serves etcd's HTTP API but not gRPC, like a reverse proxy or --listen-client-http-urls"
     : "is a web server that does not serve etcd's v3 API";
   return { code: "endpoint_foreign", what, fix: USE_MEMBER };
-}
-
-/** @returns undefined if the server reports a member's status. */
-function statusFailure(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
-  return tryGrpcCall({ endpoints: [url], tls }, (client) =>
-    client.call(Maintenance.Status, {}, { timeoutMs }),
-  );
-}
-
-/** @returns undefined without an HTTP response, and an empty string for any status but 200. */
-async function bodyOf(
-  url: string,
-  path: string,
-  tls: ClientTls,
-  timeoutMs: number,
-): Promise<string | undefined> {
-  try {
-    const options = { tls: () => tls.options(), timeoutMs };
-    const { status, body } = await requestMember(url, { method: "GET", path }, options);
-    return status === 200 ? body : "";
-  } catch (failure) {
-    if (failure instanceof EnvironmentError) return undefined;
-    throw failure;
-  }
 }

@@ -3,6 +3,7 @@ import { ProgressLine } from "#lib/terminal/progress-line.ts";
 
 const SILENT = new ProgressLine({ write: () => {} }, () => 0);
 
+/** Starts a line on standard error. The caller must end it. */
 export function progress(text: string): ProgressLine {
   if (!process.stderr.isTTY) return SILENT;
   const line = new ProgressLine(process.stderr, () => performance.now());

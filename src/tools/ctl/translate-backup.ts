@@ -17,6 +17,7 @@ import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 
+/** Turns a change of the members or of their attributes into an empty entry. */
 export function translateEntry(entry: Entry): Entry {
   return isKept(entry) ? entry : { ...entry, type: EntryType.normal, data: NO_BYTES };
 }
@@ -39,6 +40,7 @@ export function translateTree(tree: Uint8Array, clusterId: bigint, member: Membe
   return store.save();
 }
 
+/** Replaces the buckets that describe the cluster. The others are read lazily, so `from` must stay open. */
 export function translateBuckets(from: BboltDatabase, member: Member): BboltBucket[] {
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
     cluster: [],

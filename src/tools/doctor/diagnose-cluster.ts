@@ -7,6 +7,7 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 import type { Member } from "#node/membership/member.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { isSame } from "#node/replace/verify-member.ts";
+import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask/disk.ts";
@@ -14,14 +15,14 @@ import { askDns } from "./ask/dns.ts";
 import { askHealth } from "./ask/health.ts";
 import { askPeer, type PeerAddress, type PeerFacts } from "./ask/peers.ts";
 import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
-import { type AdvertisedMember, hostOf } from "./hosts.ts";
+import { type AdvertisedMember, hostOf, listedMembers } from "./hosts.ts";
 import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
 import { judgeHealth } from "./judge/health.ts";
 import { judgeListing, type Listing } from "./judge/listing.ts";
 import { judgePeers } from "./judge/peers.ts";
 import { judgeMajority, judgeSignedToken, type SignedFacts } from "./judge/signed-token.ts";
 import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
-import { listedMembers, tryJoin } from "./try/bootstrap.ts";
+import { tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
   /** The TLS files to use when no member's settings provide any. */
@@ -54,6 +55,7 @@ export interface Founders {
   readonly listing?: Listing | undefined;
 }
 
+/** Judges a token, and returns the peers to ask next. @param what The token as the report names it. */
 export function diagnoseToken(
   what: string,
   facts: TokenFacts | SignedFacts,
@@ -91,6 +93,7 @@ export function diagnoseToken(
   };
 }
 
+/** Judges a domain's SRV records, and returns the targets that have an address as the peers to ask next. */
 export async function diagnoseDns(
   question: Pick<DnsFacts, "domain" | "suffix" | "reader">,
   self: ExaminedMember | undefined,
@@ -132,7 +135,7 @@ export async function diagnosePeers(
     Promise.all(
       peers
         .filter(({ url }) => !isStopped || !own.has(url))
-        .map(async (peer) => askPeer(peer, tls, timeoutMs, isIncomplete)),
+        .map(async (peer) => askPeer(peer, new ServerProbe(tls, timeoutMs), isIncomplete)),
     );
   let peers = await askAll(known);
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
@@ -163,7 +166,6 @@ export async function diagnosePeers(
   const judged = judgePeers({
     peers,
     identity: disk?.identity,
-
     isIncomplete,
     srvDomain,
     isAutoTls: config?.peerTls.autoTls === true,
@@ -191,7 +193,7 @@ export async function diagnosePeers(
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   if (endpoints.length === 0) return [section];
   const health = judgeHealth({
-    ...(await askHealth(endpoints, clientTls, timeoutMs)),
+    ...(await askHealth(endpoints, new ServerProbe(clientTls, timeoutMs))),
     newcomerUrls: isNew ? [...own] : [],
     now: new Date(),
     isAutoTls: config?.clientTls.autoTls === true,

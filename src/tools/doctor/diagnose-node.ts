@@ -19,7 +19,7 @@ import {
 } from "./diagnose-cluster.ts";
 import { type Launch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
-import { isLoopback } from "./hosts.ts";
+import { isLoopback, listedMembers } from "./hosts.ts";
 import { judgeDisk } from "./judge/disk.ts";
 import { judgeFlags } from "./judge/flags.ts";
 import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge/founders.ts";
@@ -27,7 +27,7 @@ import type { ExaminedMember } from "./judge/token.ts";
 import type { InspectedSettings } from "./read-node.ts";
 import { tryAccount } from "./try/account.ts";
 import { tryAdvertised } from "./try/advertised.ts";
-import { listedMembers, tryFirstStart } from "./try/bootstrap.ts";
+import { tryFirstStart } from "./try/bootstrap.ts";
 import { tryDatabase } from "./try/database.ts";
 import { tryFiles, withLocalPaths } from "./try/files.ts";
 import { tryJoiner } from "./try/joiner.ts";

@@ -1,10 +1,10 @@
 /** Examines a discovery service and its zones. */
 
+import type { ServerProbe } from "#tools/server-probe.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import type { EndpointFacts } from "./ask/health.ts";
 import { askDelegation, askOutside, isService } from "./ask/outside.ts";
 import type { ReportSection } from "./finding.ts";
@@ -23,12 +23,11 @@ export interface LocalService {
 /** Whether a URL that gave no member's status is a discovery service. A member's URL always has a port. */
 export async function leadsToService(
   { url, status, connection }: EndpointFacts,
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
 ): Promise<boolean> {
   if (status !== undefined || !ZonedUrl.canParse(url)) return false;
-  if (/:\d+$/.test(url)) return connection.type === "connected" && isService(url, tls, timeoutMs);
-  return url.startsWith("https:") || isService(url, tls, timeoutMs);
+  if (/:\d+$/.test(url)) return connection.type === "connected" && isService(url, probe);
+  return url.startsWith("https:") || isService(url, probe);
 }
 
 /**
@@ -37,17 +36,16 @@ export async function leadsToService(
  */
 export async function diagnoseService(
   url: string,
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
   known?: About,
   certFile = "",
 ): Promise<readonly ReportSection[]> {
-  const found = await askOutside(url, tls, timeoutMs);
+  const found = await askOutside(url, probe);
   const facts = found.about?.public ? found : { ...found, connection: trusting(found.connection, certFile) };
   const about = facts.about ?? known;
   const zones = await Promise.all(
     (about?.zones ?? []).map(async (zone) =>
-      judgeDelegation(await askDelegation(zone, timeoutMs), about?.public === true),
+      judgeDelegation(await askDelegation(zone, probe.timeoutMs), about?.public === true),
     ),
   );
   return [judgeOutside(facts, new Date()), ...zones];
@@ -56,17 +54,16 @@ export async function diagnoseService(
 /** Checks the service at its local address, and then at the address that its users have. */
 export async function diagnoseLocalService(
   { url, certFile, publicUrl }: LocalService,
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
 ): Promise<readonly ReportSection[]> {
-  const facts = await askOutside(url, tls, timeoutMs);
+  const facts = await askOutside(url, probe);
   // The certificate, the returned URL and the exposed ports matter only at the public address.
   const connection =
     facts.connection.type === "connected" ? { ...facts.connection, shown: undefined } : facts.connection;
   const about = facts.about && { ...facts.about, url, public: false };
   const local = judgeOutside({ ...facts, connection, about }, new Date());
   if (publicUrl === undefined || connection.type !== "connected") return [local];
-  return [local, ...(await diagnoseService(publicUrl, tls, timeoutMs, facts.about, certFile))];
+  return [local, ...(await diagnoseService(publicUrl, probe, facts.about, certFile))];
 }
 
 /** A private service's own certificate needs no CA. Its names and dates are still checked. */

@@ -3,6 +3,7 @@
 import { tokenIn } from "#client/http/token-url.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
+import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { askDisk } from "./ask/disk.ts";
@@ -40,6 +41,7 @@ export async function diagnose(
   service?: LocalService,
 ): Promise<readonly ReportSection[]> {
   const tls = openTlsFiles(options.tls);
+  const probe = new ServerProbe(tls, options.timeoutMs);
   const sections: ReportSection[] = [];
   const follow = async (found: Founders & { readonly section: ReportSection }): Promise<void> => {
     sections.push(found.section, ...(await diagnosePeers(found, { tls }, options)));
@@ -79,16 +81,13 @@ export async function diagnose(
   }
   for (const domain of subject.domains)
     await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options));
-  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, tls, options.timeoutMs)));
+  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, probe)));
   if (subject.endpoints.length > 0) {
-    const health = await askHealth(subject.endpoints, tls, options.timeoutMs);
+    const health = await askHealth(subject.endpoints, probe);
     const endpoints = [];
     for (const endpoint of health.endpoints) {
-      if (
-        subject.endpoints.includes(endpoint.url) &&
-        (await leadsToService(endpoint, tls, options.timeoutMs))
-      )
-        sections.push(...(await diagnoseService(endpoint.url, tls, options.timeoutMs)));
+      if (subject.endpoints.includes(endpoint.url) && (await leadsToService(endpoint, probe)))
+        sections.push(...(await diagnoseService(endpoint.url, probe)));
       // The service's machine need not run a member.
       else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
         endpoints.push(endpoint);

@@ -1,12 +1,22 @@
-/** Sends one question to one name server, with dns2. Unlike the system's resolver, it shows flags and referrals. */
+/** Doctor's DNS lookups. A question to one name server uses dns2, which shows flags and referrals. */
+
 import { connect, isIPv6 } from "node:net";
 import { Packet, UDPClient } from "dns2";
+import { openResolver, systemResolver } from "#lib/resolver.ts";
 
 const PORT = 53;
 /** A datagram may get lost. */
-export const DNS_TRIES = 2;
+const DNS_TRIES = 2;
 
 type RecordType = "SRV" | "SOA" | "A" | "AAAA";
+
+/** Returns the resolver that a member would use. */
+export const resolverWithin = (timeoutMs: number): ReturnType<typeof openResolver> =>
+  openResolver({ timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES });
+
+/** Returns an empty list if the host does not resolve. */
+export const addressesOf = (host: string): Promise<readonly string[]> =>
+  systemResolver.addresses(host).catch(() => []);
 
 /** Asks without recursion. @returns undefined if no answer arrives in time. */
 export async function queryServer(

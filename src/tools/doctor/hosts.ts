@@ -1,5 +1,5 @@
-/** Checks whether other machines can reach advertised addresses. Pure. */
-import { parseUrl } from "#lib/flags/go-url.ts";
+/** Reads advertised addresses, and checks whether other machines can reach them. Pure. */
+import { parseUrl, parseUrlsMap } from "#lib/flags/go-url.ts";
 import { error, type Finding } from "./finding.ts";
 
 export interface AdvertisedMember {
@@ -12,7 +12,7 @@ type Reach = "network" | "local" | "none";
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 export const isLoopback = (host: string): boolean =>
-  host === "localhost" || host === "::1" || host.startsWith("127.");
+  host === "localhost" || host === "::1" || /^127(?:\.\d+){3}$/.test(host);
 
 /** Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`. */
 export function reachOf(url: string): Reach {
@@ -21,11 +21,21 @@ export function reachOf(url: string): Reach {
   return isLoopback(host) ? "local" : "network";
 }
 
+/** Returns an empty string for an invalid URL. */
 export function hostOf(url: string): string {
   try {
     return parseUrl(url).host;
   } catch {
     return "";
+  }
+}
+
+/** Parses `NAME=URL,…`. An invalid list has no members, and other checks report it. */
+export function listedMembers(text: string): readonly AdvertisedMember[] {
+  try {
+    return Array.from(parseUrlsMap(text), ([name, urls]) => ({ name, urls }));
+  } catch {
+    return [];
   }
 }
 

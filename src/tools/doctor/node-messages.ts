@@ -3,6 +3,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
 
+/** Returns a logger that passes on warnings and drops all other levels. */
 export function warningsTo(warn: (message: string, fields: LogFields) => void): Logger {
   const logger: Logger = {
     ...silentLogger,

@@ -31,6 +31,7 @@ const FLAGS = new Map(Object.entries(NODE_FLAGS));
 export const WRAPPER_VARIABLES =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
+/** Settings that the parser rejects become a finding, not an exception. */
 export function readNode(given: Launch): InspectedSettings {
   const { reasons, ...known } = withoutUnknown(given);
   const launch = { ...given, ...known };

@@ -1,6 +1,7 @@
 /** Formats the report and its verdict. */
 
 import { plural } from "#lib/plural.ts";
+import { printable } from "#lib/terminal/printable.ts";
 import type { Finding, ReportSection } from "./finding.ts";
 
 const LABELS = { error: "ERROR", warning: "WARNING", unchecked: "NOT CHECKED" } as const;
@@ -8,6 +9,7 @@ const LABELS = { error: "ERROR", warning: "WARNING", unchecked: "NOT CHECKED" } 
 export const countOf = (sections: readonly ReportSection[], severity: Finding["severity"]): number =>
   sections.flatMap(({ findings }) => findings).filter((finding) => finding.severity === severity).length;
 
+/** A check that could not run counts against health, but a warning does not. */
 export const isHealthy = (sections: readonly ReportSection[]): boolean =>
   countOf(sections, "error") + countOf(sections, "unchecked") === 0;
 
@@ -17,7 +19,7 @@ export function describeReport(sections: readonly ReportSection[]): string {
     ...findings.flatMap(({ severity, what, fix }) => [`  ${LABELS[severity]}: ${what}`, `    fix: ${fix}`]),
   ]);
   // Names and reasons come from the network, and must not control the terminal.
-  return [...lines, verdict(sections)].map((line) => `${line.replaceAll(/\p{Cc}/gu, " ")}\n`).join("");
+  return [...lines, verdict(sections)].map((line) => `${printable(line)}\n`).join("");
 }
 
 function verdict(sections: readonly ReportSection[]): string {

@@ -1,4 +1,5 @@
 /** Extracts up to three lines from a process's log that explain why it exited. Pure. */
+import { parseJsonObject } from "#lib/json-object.ts";
 
 const LINES = 3;
 const COLUMNS = 300;
@@ -18,16 +19,7 @@ export function exitReason(log: string): readonly string[] {
 }
 
 function severeMessage(line: string): readonly string[] {
-  const { level, msg, error } = fieldsOf(line) ?? { level: "fatal", msg: line };
+  const { level, msg, error } = parseJsonObject(line) ?? { level: "fatal", msg: line };
   if (typeof level !== "string" || !SEVERE_LEVELS.has(level)) return [];
   return [typeof error === "string" ? `${String(msg)}: ${error}` : String(msg)];
-}
-
-function fieldsOf(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const parsed: unknown = JSON.parse(line);
-    return typeof parsed === "object" && parsed !== null ? (parsed as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
 }

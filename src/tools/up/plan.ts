@@ -31,6 +31,7 @@ export const NETWORK = "network";
 /** The limit for `size`, and for the extra members. */
 export const MEMBERS_MAX = 9;
 
+/** Returns `infra1`, `infra2`, and so on. */
 export function memberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_value, at) => `infra${at + 1}`);
 }

@@ -44,6 +44,7 @@ export async function probeRead(url: string): Promise<true | undefined> {
   return (await answerOf(url, read, [200, 400, 401, 403])) && true;
 }
 
+/** Reads `?status` from our own service, so the response is not checked. */
 export async function probeToken(discoveryUrl: string): Promise<TokenStatus | undefined> {
   const { origin, pathname } = new URL(discoveryUrl);
   const answer = await answerOf(origin, { method: "GET", path: `${pathname}?status` });

@@ -28,6 +28,7 @@ shift
 /** A child reports itself and holds the pipe open until then, so this process may die at any moment of the spawn. */
 const REPORT_AND_RUN = 'echo started $$ >&3 && exec "$@" 3>&-';
 
+/** Added to the caller's PATH, which may lack the programs that our shell scripts need. */
 export const SYSTEM_PATH = "/usr/bin:/bin";
 
 export class Reaper {

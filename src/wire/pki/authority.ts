@@ -40,9 +40,7 @@ export const filesOf = (folder: string, name: string): KeyPairFiles => ({
   keyFile: join(folder, `${name}.key`),
 });
 
-export const authorityFiles = (
-  folder: string,
-): { readonly caFile: string; readonly keyFile: string; readonly crlFile: string } => ({
+export const authorityFiles = (folder: string) => ({
   caFile: join(folder, "ca.pem"),
   keyFile: join(folder, "ca.key"),
   // etcd 3.6 and later read revocation lists only as DER.
@@ -191,13 +189,8 @@ export function certificateFiles(folder: string): readonly string[] {
   try {
     names = readdirSync(folder).filter((name) => name.endsWith(".pem"));
   } catch (error) {
-    throw new EnvironmentError(
-      "certificate_unreadable",
-      `cannot read the directory ${folder}: ${messageOf(error)}`,
-      {
-        cause: error,
-      },
-    );
+    const message = `cannot read the directory ${folder}: ${messageOf(error)}`;
+    throw new EnvironmentError("certificate_unreadable", message, { cause: error });
   }
   const ca = basename(authorityFiles(folder).caFile);
   return [ca, ...names.filter((name) => name !== ca).toSorted()]
@@ -206,13 +199,13 @@ export function certificateFiles(folder: string): readonly string[] {
     .filter((path) => readCertificateFile(path).includes("-----BEGIN CERTIFICATE-----"));
 }
 
+/** Verifies the signature, not only the names. */
 export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedBy(certificate, certificate);
 
 function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: KeyObject) => string): void {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const certificate = certificateFor(privateKey);
-  // This throws file_exists before the key has been written.
-  if (existsSync(certFile)) writeNewFile(certFile, certificate, CERTIFICATE_MODE);
+  for (const file of [certFile, keyFile]) refuseExisting(file, "choose another --name, or remove the file");
   writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
 }

@@ -1,7 +1,7 @@
 /** Finds the reasons why a certificate is rejected now or will be soon, each with a remedy. */
 import type { X509Certificate } from "node:crypto";
 import { plural } from "#lib/plural.ts";
-import { alternativeNames, matchesHost } from "./host-name.ts";
+import { matchesHost, namesOf } from "./host-name.ts";
 
 export interface CertificateFault {
   /** A stable identifier, such as `expired`. */
@@ -32,6 +32,7 @@ export const dayOf = (date: Date): string => date.toISOString().slice(0, 10);
 export const daysUntil = (date: Date, now: Date): number =>
   Math.floor((date.getTime() - now.getTime()) / DAY_MS);
 
+/** Checks dates, usages and names, but not the issuer. */
 export function certificateFaults(
   certificate: X509Certificate,
   { now, usages, hosts = [] }: ExpectedUse,
@@ -47,8 +48,7 @@ export function certificateFaults(
     });
   }
   for (const host of hosts.filter((each) => !matchesHost(certificate, each))) {
-    const { dns, ip } = alternativeNames(certificate);
-    const names = [...dns, ...ip];
+    const names = namesOf(certificate);
     faults.push({
       code: "name_missing",
       what:

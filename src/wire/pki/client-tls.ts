@@ -5,7 +5,7 @@ import { toError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { nodeTls } from "#lib/node-tls.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { alternativeNames, matchesHost } from "./host-name.ts";
+import { matchesHost, namesOf } from "./host-name.ts";
 import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
 import { reloading } from "./reloading.ts";
 import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
@@ -70,8 +70,7 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
 }
 
 function hostMismatchText(certificate: X509Certificate, host: string): string {
-  const { dns, ip } = alternativeNames(certificate);
-  const names = [...dns, ...ip];
+  const names = namesOf(certificate);
   return names.length === 0
     ? `x509: certificate is not valid for any names, but wanted to match ${host}`
     : `x509: certificate is valid for ${names.join(", ")}, not ${host}`;

@@ -16,6 +16,7 @@ export function matchesHost(certificate: X509Certificate, host: string): boolean
 /** Matches consecutive entries without gaps. Node writes a name that contains a comma or quote as a JSON string. */
 const ENTRY = /(?:, )?([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
 
+/** Leaves out other kinds of names, such as URIs and email addresses. */
 export function alternativeNames({ subjectAltName = "" }: X509Certificate): Record<"dns" | "ip", string[]> {
   const dns: string[] = [];
   const ip: string[] = [];
@@ -26,3 +27,7 @@ export function alternativeNames({ subjectAltName = "" }: X509Certificate): Reco
   }
   return { dns, ip };
 }
+
+/** Lists the host names, and then the IP addresses. */
+export const namesOf = (certificate: X509Certificate): string[] =>
+  Object.values(alternativeNames(certificate)).flat();

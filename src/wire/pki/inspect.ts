@@ -9,7 +9,7 @@ import {
   type ExpectedUse,
   purposesOf,
 } from "./certificate-faults.ts";
-import { alternativeNames } from "./host-name.ts";
+import { namesOf } from "./host-name.ts";
 import { isSignedBy, missingIssuer, oneLine, privateKeyIn } from "./key-pair.ts";
 import { readCertificateFile } from "./reloading.ts";
 
@@ -30,7 +30,6 @@ export interface CertificateReport {
 export function inspectFile(file: string, now: Date): readonly CertificateReport[] {
   const certificates = readCertificates(file);
   return certificates.map((certificate, at) => {
-    const { dns, ip } = alternativeNames(certificate);
     const expected: ExpectedUse = { now, usages: certificate.ca ? "authority" : usagesByName(file) };
     return {
       file,
@@ -38,7 +37,7 @@ export function inspectFile(file: string, now: Date): readonly CertificateReport
       issuer: oneLine(certificate.issuer),
       serial: certificate.serialNumber.toLowerCase(),
       usages: certificate.ca ? "authority" : purposesOf(certificate),
-      names: [...dns, ...ip],
+      names: namesOf(certificate),
       notBefore: certificate.validFromDate,
       notAfter: certificate.validToDate,
       faults: [

@@ -5,14 +5,13 @@ import { codeOf, EnvironmentError, messageOf, RefusedError } from "#lib/errors.t
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
-export const FOLDER_MODE = 0o700;
 export const KEY_MODE = 0o600;
 export const CERTIFICATE_MODE = 0o644;
 
 /** Also creates the folder. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
-    makeDirectory(dirname(path), FOLDER_MODE);
+    makeDirectory(dirname(path));
     writeFileSync(path, content, { mode, flag: "wx", flush: true });
     syncPath(dirname(path));
   } catch (error) {
@@ -28,31 +27,30 @@ export function refuseExisting(path: string, advice: string, cause?: unknown): v
   throw new RefusedError("file_exists", `${path} already exists; ${advice}`, { cause });
 }
 
-/** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError */
+/** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError certificate_unwritable */
 export function replaceFile(path: string, content: string | Uint8Array): void {
-  const temporary = `${path}.new`;
-  try {
-    const { uid, gid, mode } = statSync(path);
-    rmSync(temporary, { force: true });
-    writeFileSync(temporary, content, { mode, flag: "wx", flush: true });
-    const created = statSync(temporary);
+  writePrivateFile(path, content, (temporary) => {
+    const [{ uid, gid, mode }, created] = [statSync(path), statSync(temporary)];
     if (created.uid !== uid || created.gid !== gid) chownSync(temporary, uid, gid);
-    // The umask may have cleared bits that members running as another user need.
     chmodSync(temporary, mode);
-    renameSync(temporary, path);
-    syncPath(dirname(path));
-  } catch (error) {
-    throw unwritable(path, error);
-  }
+  });
 }
 
-/** Creates or replaces a file atomically, for its owner alone. Also creates the folder. @throws EnvironmentError */
-export function writePrivateFile(path: string, content: string): void {
+/**
+ * Creates or replaces a file atomically, for its owner alone. Also creates the folder.
+ * @param adjust Runs before the file gets its name. @throws EnvironmentError certificate_unwritable
+ */
+export function writePrivateFile(
+  path: string,
+  content: string | Uint8Array,
+  adjust?: (temporary: string) => void,
+): void {
   const temporary = `${path}.new`;
   try {
-    makeDirectory(dirname(path), FOLDER_MODE);
+    makeDirectory(dirname(path));
     rmSync(temporary, { force: true });
     writeFileSync(temporary, content, { mode: KEY_MODE, flag: "wx", flush: true });
+    adjust?.(temporary);
     renameSync(temporary, path);
     syncPath(dirname(path));
   } catch (error) {

@@ -44,6 +44,7 @@ export function certificatesIn(path: string, pem: Buffer): readonly X509Certific
 /** Joins the lines of a subject or issuer, which Node formats as `O=Example\nCN=infra1`. */
 export const oneLine = (name: string): string => name.replaceAll("\n", ", ");
 
+/** Compares the names and verifies the signature. It ignores the dates. */
 export const isSignedBy = (certificate: X509Certificate, authority: X509Certificate): boolean =>
   certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 

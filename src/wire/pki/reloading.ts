@@ -55,6 +55,7 @@ export function readCertificateFile(path: string): Buffer {
   return readFileOf("certificate", path);
 }
 
+/** @throws EnvironmentError certificate_unreadable or key_unreadable */
 export function readFileOf(kind: FileKind, path: string): Buffer {
   try {
     return readFileSync(path);

@@ -5,7 +5,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { messageOf } from "#lib/errors.ts";
-import { withoutZone } from "#lib/ipv6-zone.ts";
+import { plainAddress } from "#lib/networks.ts";
 import { namesOfAddress, systemResolver } from "#lib/resolver.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 
@@ -21,9 +21,6 @@ const DNS: HostResolver = {
   addresses: (name) => systemResolver.addresses(name),
 };
 
-/** The prefix of an IPv4 client's address on an IPv6 socket. */
-const MAPPED = /^::ffff:(?=\d+\.)/i;
-
 /** Rejects with etcd's error text. @param address The remote address of the client's socket. */
 export async function checkRemoteHost(
   certificate: X509Certificate,
@@ -31,7 +28,7 @@ export async function checkRemoteHost(
   resolver: HostResolver = DNS,
 ): Promise<void> {
   const { dns, ip } = alternativeNames(certificate);
-  const host = withoutZone(address).replace(MAPPED, "");
+  const host = plainAddress(address);
   if (ip.length > 0) {
     if (matchesHost(certificate, host)) return;
     if (dns.length === 0) throw new Error(`x509: certificate is valid for ${ip.join(", ")}, not ${host}`);

@@ -9,7 +9,7 @@ import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
+import { KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
@@ -46,7 +46,7 @@ export async function selfSigned(
     "self",
   );
   try {
-    makeDirectory(folder, FOLDER_MODE);
+    makeDirectory(folder);
     rmSync(files.certFile, { force: true });
     // The key comes first, so that a crash cannot leave a new certificate next to an old key.
     writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), {

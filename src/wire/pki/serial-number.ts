@@ -9,6 +9,7 @@ const HEX_DIGITS = 2 * (RANDOM_BYTES + RENEWALS_BYTES);
 /** A higher counter means that another tool chose the serial number. */
 const RENEWALS_MAX = 10_000;
 
+/** Returns 16 bytes, with the renewal counter at 0. */
 export function newSerial(): Buffer {
   const serial = Buffer.concat([randomBytes(RANDOM_BYTES), Buffer.alloc(RENEWALS_BYTES)]);
   // DER requires a positive number in its shortest form.

@@ -82,6 +82,7 @@ export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
   );
 }
 
+/** Signs the DER form of an ASN.1 value. @throws RefusedError key_kind */
 export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
   return toArrayBuffer(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
 }

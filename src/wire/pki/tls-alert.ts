@@ -3,7 +3,9 @@
  * silently, so the client would see only `EOF` where etcd sends `bad certificate`. Source: RFC 8446 §5.2, §6, §7.1,
  * §7.3.
  */
+
 import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
+import { UNKNOWN_AUTHORITY } from "./tls-error.ts";
 
 interface Suite {
   readonly hash: "sha256" | "sha384";
@@ -29,7 +31,7 @@ export type Alert = (typeof ALERT)[keyof typeof ALERT];
 
 /** Returns the alert that Go sends for a verification error. Source: Go `crypto/tls` `processCertsFromClient`. */
 export function alertFor(refusal: string): Alert {
-  if (refusal === "x509: certificate signed by unknown authority") return ALERT.unknownCa;
+  if (refusal === UNKNOWN_AUTHORITY) return ALERT.unknownCa;
   if (refusal === "x509: certificate has expired or is not yet valid") return ALERT.certificateExpired;
   return ALERT.badCertificate;
 }

@@ -28,6 +28,8 @@ const ALERTS: Readonly<Record<number, string>> = {
   120: "no application protocol",
 };
 
+export const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
+
 /** Locally detected errors, keyed by Node's error code. */
 const LOCAL_ERRORS: Readonly<Record<string, string>> = {
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "tls: client didn't provide a certificate",
@@ -37,16 +39,19 @@ const LOCAL_ERRORS: Readonly<Record<string, string>> = {
   ERR_SSL_UNSUPPORTED_PROTOCOL: "tls: client offered only unsupported versions",
   ERR_SSL_NO_APPLICATION_PROTOCOL: "tls: client requested unsupported application protocols",
   ECONNRESET: "EOF",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "x509: certificate signed by unknown authority",
-  UNABLE_TO_GET_ISSUER_CERT: "x509: certificate signed by unknown authority",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "x509: certificate signed by unknown authority",
-  SELF_SIGNED_CERT_IN_CHAIN: "x509: certificate signed by unknown authority",
-  DEPTH_ZERO_SELF_SIGNED_CERT: "x509: certificate signed by unknown authority",
-  CERT_SIGNATURE_FAILURE: "x509: certificate signed by unknown authority",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNKNOWN_AUTHORITY,
+  UNABLE_TO_GET_ISSUER_CERT: UNKNOWN_AUTHORITY,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNKNOWN_AUTHORITY,
+  SELF_SIGNED_CERT_IN_CHAIN: UNKNOWN_AUTHORITY,
+  DEPTH_ZERO_SELF_SIGNED_CERT: UNKNOWN_AUTHORITY,
+  CERT_SIGNATURE_FAILURE: UNKNOWN_AUTHORITY,
   CERT_HAS_EXPIRED: "x509: certificate has expired or is not yet valid",
   CERT_NOT_YET_VALID: "x509: certificate has expired or is not yet valid",
   INVALID_PURPOSE: "x509: certificate specifies an incompatible key usage",
 };
+
+/** Whether OpenSSL's verification code means that a chain does not lead to a trusted CA. */
+export const isUnknownAuthority = (code = ""): boolean => LOCAL_ERRORS[code] === UNKNOWN_AUTHORITY;
 
 const ALERT_NUMBER = /SSL alert number (\d+)/;
 

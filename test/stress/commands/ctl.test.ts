@@ -29,7 +29,7 @@ test.each(["health", "status"])(
     const { code, stderr } = await quorate([...line, "endpoint", what]);
     expect(code).toBe(1);
     expect(stderr).toMatch(
-      /\nhint: nothing listens on 127\.0\.0\.1:1: check that the member is running.*\n$/,
+      /\nhint: nothing is listening at 127\.0\.0\.1:1: .*; check that the member is running.*\n$/,
     );
   },
 );

@@ -117,7 +117,7 @@ test("quorate-backup keeps the newest backups, and deletes an old one only after
 });
 
 test.for([
-  ["the member is down", {}, 1, "nothing listens on 127.0.0.1:1"],
+  ["the member is down", {}, 1, "nothing is listening at 127.0.0.1:1"],
   ["its time limit expires", { BACKUP_TIMEOUT: "0.2s" }, 1, "did not finish within 0.2s"],
   ["it would keep no backup", { BACKUPS_KEPT: "0" }, 2, "BACKUPS_KEPT must be"],
 ] as const)(

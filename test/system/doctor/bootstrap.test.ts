@@ -132,7 +132,7 @@ test("doctor finds conflicting and unreachable registrations in a token stored i
   await Promise.all(same.map(async ({ program }) => program.says(REGISTERED)));
   expect(await findingsOf(lab, [twins])).toEqual({
     token_incomplete: containing(""),
-    duplicate_name: containing("more than one member is named infra1"),
+    duplicate_name: containing('found duplicate name: "infra1"'),
   });
 
   const deaf = await prepareCustomToken(lab, registry.clientUrl, "deaf", 3);

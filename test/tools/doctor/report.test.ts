@@ -17,7 +17,7 @@ test("the verdict reports errors first, then skipped checks, then warnings", () 
 });
 
 test("a name from the network cannot add lines or control the terminal", () => {
-  expect(describeReport([{ name: "token", seen: "a\n\u001b[2J", findings: [] }])).toBe(
-    "token: a  [2J\nno problems found\n",
+  expect(describeReport([{ name: "token", seen: "a\n\u001b[2J\u202e", findings: [] }])).toBe(
+    "token: a\\n\\u001b[2J\\u202e\nno problems found\n",
   );
 });

@@ -2,9 +2,10 @@
 
 import type { Environment } from "#lib/flags/parse.ts";
 import { identifyServer } from "#tools/identify-server.ts";
-import { probeConnection } from "#wire/client/probe-connection.ts";
+import { describeFailure, ServerProbe } from "#tools/server-probe.ts";
 import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 
 const PROBE_TIMEOUT_MS = 1000;
 const CA_FLAG = "--cacert=FILE";
@@ -19,7 +20,6 @@ export async function diagnose(
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   if (scheme.startsWith("http") && target.includes("/"))
     return "an endpoint is HOST:PORT without a path; pass a discovery URL with --discovery instead of --endpoints";
-  const isSecure = scheme === "https";
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(target) ?? [];
   const proxy = proxyFor(host, Number(port), environment);
   if (port !== "" && proxy !== undefined)
@@ -27,39 +27,28 @@ export async function diagnose(
       `requests to ${target} go through the proxy ${proxy.host} (HTTPS_PROXY); check the proxy, or ` +
       "bypass it with NO_PROXY=HOST"
     );
-  const found = await probeConnection(url, tls, PROBE_TIMEOUT_MS);
-  switch (found.type) {
-    case "refused":
-      return scheme.startsWith("unix")
-        ? `nothing listens on the socket ${target}; check that the member is running`
-        : `nothing listens on ${target}: check that the member is running and that --endpoints has its ` +
-            "client port (usually 2379)";
-    case "unknownHost":
-      return `no such host: ${target}; check --endpoints`;
-    case "silent":
-      return `${target} does not answer: check that the machine is up and that no firewall blocks the port`;
-    case "unresponsive":
-      return `${target} accepts connections but does not respond: the member may be waiting for its peers; check its log`;
-    case "noTls":
-      return `${target} does not use TLS: use --endpoints=http://${target}, without ${CA_FLAG} and ${CERTIFICATE_FLAGS}`;
-    case "tls":
-      return `${target} requires TLS: use --endpoints=https://${target} with ${CA_FLAG}`;
-    case "wantsCertificate":
-      return `${target} requires a client certificate from a CA that it trusts: set ${CERTIFICATE_FLAGS}`;
-    case "failed":
-      return `${target}: ${found.reason}`;
-    case "connected": {
-      const refusal = found.shown?.refusal;
-      if (isSecure && refusal !== undefined && tls.options().rejectUnauthorized !== false)
-        return /UNABLE_TO|SELF_SIGNED/.test(refusal)
-          ? `the certificate of ${target} is signed by an unknown CA: set ${CA_FLAG}`
-          : `the certificate of ${target} failed verification: ${refusal}`;
-      if (!isSecure && !/^HTTP\/1\.\d /.test(found.answer))
-        return `${target} is not an etcd server; check --endpoints`;
-      const other = await identifyServer(url, tls, PROBE_TIMEOUT_MS);
-      return other && `${target} ${other.what}; ${other.fix}`;
-    }
-    default:
-      return found satisfies never;
+  const probe = new ServerProbe(tls, PROBE_TIMEOUT_MS);
+  const found = await probe.connect(url);
+  if (found.type !== "connected") {
+    const fix = {
+      refused: "check that the member is running and that --endpoints has its client port (usually 2379)",
+      unknownHost: "check --endpoints",
+      silent: "check that the machine is up and that no firewall blocks the port",
+      unresponsive: "check its log, because the member may be waiting for its peers",
+      noTls: `use --endpoints=http://${target}, without ${CA_FLAG} and ${CERTIFICATE_FLAGS}`,
+      tls: `use --endpoints=https://${target} with ${CA_FLAG}`,
+      wantsCertificate: `set ${CERTIFICATE_FLAGS}`,
+      failed: "check --endpoints and the member's log",
+    }[found.type];
+    return `${describeFailure(found, target)}; ${fix}`;
   }
+  const refusal = found.shown?.refusal;
+  if (refusal !== undefined && tls.options().rejectUnauthorized !== false)
+    return isUnknownAuthority(refusal)
+      ? `the certificate of ${target} is signed by an unknown CA: set ${CA_FLAG}`
+      : `the certificate of ${target} failed verification: ${refusal}`;
+  if (found.shown === undefined && !/^HTTP\/1\.\d /.test(found.answer))
+    return `${target} is not an etcd server; check --endpoints`;
+  const other = await identifyServer(url, probe);
+  return other && `${target} ${other.what}; ${other.fix}`;
 }

@@ -23,6 +23,7 @@ export function idField(name: string, value: bigint, digits = 0): FieldLine {
     field(name, style.hex && printsAs36(style) ? value.toString(16).padStart(digits, "0") : value);
 }
 
+/** The lines that begin a response. etcdctl 3.6 leaves out a revision of 0. */
 export function header({ header: given }: WithHeader): FieldLine[] {
   if (given === undefined) return [];
   return [

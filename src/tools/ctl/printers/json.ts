@@ -12,6 +12,7 @@ import type { WithHeader } from "./fields.ts";
 /** The values are already encoded as JSON. */
 type Fields = Readonly<Record<string, string | number | bigint | boolean>>;
 
+/** Keeps the order of the fields. Their names must need no escapes. */
 export function object(fields: Fields): string {
   return `{${Object.entries(fields)
     .map(([name, value]) => `"${name}":${value}`)

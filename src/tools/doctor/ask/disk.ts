@@ -52,6 +52,7 @@ const WRITES = 60;
 /** On a slow disk the measurement stops after this time. */
 const MEASURE_MS = 3000;
 
+/** Writes and removes a test file, and blocks for up to 3 s. An error of the file system becomes `problem`. */
 export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
   const { dataDir, walDir } = directories;
   const facts: DiskFacts = { dataDir, kind: "absent", syncMs: [] };

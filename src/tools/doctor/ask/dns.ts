@@ -2,8 +2,8 @@
 
 import type { Resolver } from "node:dns/promises";
 import { codeOf } from "#lib/errors.ts";
-import { lookupFailure, openResolver, systemResolver } from "#lib/resolver.ts";
-import { DNS_TRIES } from "../dns-query.ts";
+import { lookupFailure } from "#lib/resolver.ts";
+import { addressesOf, resolverWithin } from "../dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
 import { askZone } from "./zone.ts";
 
@@ -13,23 +13,18 @@ export async function askDns(
   ownHosts: readonly string[],
   timeoutMs: number,
 ): Promise<DnsFacts> {
-  const options = { timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES };
-  const resolver = await openResolver(options);
+  const resolver = await resolverWithin(timeoutMs);
   const names = { https: srvName("https", question), http: srvName("http", question) };
   const [https, http, zone] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
-    question.nameServer ? undefined : askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
+    question.nameServer ? undefined : askZone(question.domain, { names, resolver, timeoutMs }),
   ]);
   const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await addressesOf(host)] as const));
   return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
 }
-
-/** Returns an empty list if the host does not resolve. */
-export const addressesOf = (host: string): Promise<readonly string[]> =>
-  systemResolver.addresses(host).catch(() => []);
 
 async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
   try {

@@ -2,14 +2,10 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { EnvironmentError } from "#lib/errors.ts";
 import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#node/replace/join-record.ts";
 import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
-import { GrpcClient } from "#wire/client/grpc-client.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
-import { requestMember } from "#wire/client/http-client.ts";
+import type { ServerProbe } from "#tools/server-probe.ts";
 import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
@@ -46,24 +42,17 @@ export interface HealthFacts {
 const LATER_MS = 1000;
 /** A firewall often hides peer ports from clients, so silence after this time is not reported. */
 const PEER_PORT_MS = 500;
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Queries the given endpoints, and then the members that they do not cover. */
-export async function askHealth(
-  urls: readonly string[],
-  tls: ClientTls,
-  timeoutMs: number,
-): Promise<HealthFacts> {
-  const given = await Promise.all(urls.map(async (url) => askEndpoint(url, tls, timeoutMs)));
-  const members = await listMembers(given, tls, timeoutMs);
+export async function askHealth(urls: readonly string[], probe: ServerProbe): Promise<HealthFacts> {
+  const askAll = (all: readonly string[]) => Promise.all(all.map((url) => askEndpoint(url, probe)));
+  const given = await askAll(urls);
+  const members = await listMembers(given, probe);
   const known = new Set(given.map(({ status }) => status?.header?.memberId));
   const others = members
     .filter(({ id, clientUrls }) => !known.has(id) && clientUrls.every((url) => !urls.includes(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const endpoints = [
-    ...given,
-    ...(await Promise.all(others.map(async (url) => askEndpoint(url, tls, timeoutMs)))),
-  ];
+  const endpoints = [...given, ...(await askAll(others))];
   const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>
     member.peerUrls.filter((peerUrl) =>
       endpoints.some(
@@ -73,113 +62,66 @@ export async function askHealth(
   );
   // A plain connection is enough, and needs no peer certificate.
   const connections = await Promise.all(
-    peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), tls, PEER_PORT_MS, false)),
+    peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), probe.tls, PEER_PORT_MS, false)),
   );
   return {
     members,
-    joinRecord: await readJoinRecord(endpoints, tls, timeoutMs),
+    joinRecord: await readJoinRecord(endpoints, probe),
     closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
-    endpoints: await recheckLagging(endpoints, tls, timeoutMs),
+    endpoints: await recheckLagging(endpoints, probe),
   };
 }
 
-async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Promise<EndpointFacts> {
-  const connection = await probeConnection(url, tls, timeoutMs);
-  const facts = { url, connection, reason: "", laterIndex: undefined, ...NO_METRICS };
-  if (connection.type !== "connected") return { ...facts, status: undefined };
-  try {
-    const status = await statusOf(url, tls, timeoutMs);
-    return { ...facts, status, ...(await metricsOf(url, tls, timeoutMs)) };
-  } catch (failure) {
-    if (!(failure instanceof RpcError)) throw failure;
-    return {
-      ...facts,
-      status: undefined,
-      reason: failure.message,
-      other: await identifyServer(url, tls, timeoutMs),
-    };
-  }
-}
-
-async function statusOf(url: string, tls: ClientTls, timeoutMs: number): Promise<rpc.StatusResponse> {
-  return call(url, tls, timeoutMs, rpc.Maintenance.Status, {});
+async function askEndpoint(url: string, probe: ServerProbe): Promise<EndpointFacts> {
+  const connection = await probe.connect(url);
+  const facts = {
+    url,
+    connection,
+    status: undefined,
+    reason: "",
+    laterIndex: undefined,
+    metrics: new Map(),
+    clock: undefined,
+  };
+  if (connection.type !== "connected") return facts;
+  const status = await probe.call(url, rpc.Maintenance.Status, {});
+  if (status instanceof RpcError)
+    return { ...facts, reason: status.message, other: await identifyServer(url, probe) };
+  const startedAt = Date.now();
+  const response = await probe.get(url, "/metrics");
+  const clock = readClock(response?.headers["date"] ?? "", startedAt, Date.now());
+  const samples = [...(response?.body ?? "").matchAll(/^([a-z_]+) (\S+)$/gm)];
+  return {
+    ...facts,
+    status,
+    clock,
+    metrics: new Map(samples.map(([, name = "", value]) => [name, Number(value)])),
+  };
 }
 
 /** Returns the local member list of the first endpoint that responds. A linearizable read would need a leader. */
 async function listMembers(
   endpoints: readonly EndpointFacts[],
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
 ): Promise<readonly rpc.Member[]> {
   for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
-    try {
-      const { members } = await call(url, tls, timeoutMs, rpc.Cluster.MemberList, { linearizable: false });
-      // `etcd grpc-proxy` lists itself instead of the members, without an ID.
-      if (members.some(({ id }) => id !== 0n)) return members;
-    } catch (failure) {
-      if (!(failure instanceof RpcError)) throw failure;
-    }
+    const list = await probe.call(url, rpc.Cluster.MemberList, { linearizable: false });
+    // `etcd grpc-proxy` lists itself instead of the members, without an ID.
+    if (!(list instanceof RpcError) && list.members.some(({ id }) => id !== 0n)) return list.members;
   }
   return [];
 }
 
 async function readJoinRecord(
   endpoints: readonly EndpointFacts[],
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
 ): Promise<HealthFacts["joinRecord"]> {
   const voter = endpoints.find(({ status }) => status?.isLearner === false);
-  if (voter === undefined) return "unreadable";
-  try {
-    const request = rpc.newRangeRequest({ key: utf8Encode(JOIN_RECORD_KEY), serializable: true });
-    const pair = decoded((await call(voter.url, tls, timeoutMs, rpc.KV.Range, request)).kvs[0]);
-    return pair && parseJoinRecord(utf8Decode(pair.value));
-  } catch (failure) {
-    if (failure instanceof RpcError) return "unreadable";
-    throw failure;
-  }
-}
-
-async function call<Q, R>(
-  url: string,
-  tls: ClientTls,
-  timeoutMs: number,
-  method: ClientMethod<Q, R>,
-  request: Q,
-): Promise<R> {
-  const client = new GrpcClient({
-    endpoints: [url],
-    tls,
-    isSecure: false,
-    attemptsMax: 1,
-    receiveBytesMax: ANSWER_BYTES_MAX,
-    ignoresHttpProxy: true,
-  });
-  try {
-    return await client.call(method, request, { timeoutMs });
-  } finally {
-    client.close();
-  }
-}
-
-type Metrics = Pick<EndpointFacts, "metrics" | "clock">;
-
-const NO_METRICS: Metrics = { metrics: new Map(), clock: undefined };
-
-async function metricsOf(url: string, tls: ClientTls, timeoutMs: number): Promise<Metrics> {
-  try {
-    const options = { tls: () => tls.options(), timeoutMs };
-    const question = { method: "GET", path: "/metrics", responseBytesMax: ANSWER_BYTES_MAX } as const;
-    const startedAt = Date.now();
-    const { body, headers } = await requestMember(url, question, options);
-    const metrics = new Map(
-      [...body.matchAll(/^([a-z_]+) (\S+)$/gm)].map(([, name = "", value]) => [name, Number(value)]),
-    );
-    return { metrics, clock: readClock(headers["date"] ?? "", startedAt, Date.now()) };
-  } catch (failure) {
-    if (failure instanceof EnvironmentError) return NO_METRICS;
-    throw failure;
-  }
+  const request = rpc.newRangeRequest({ key: utf8Encode(JOIN_RECORD_KEY), serializable: true });
+  const range = voter && (await probe.call(voter.url, rpc.KV.Range, request));
+  if (range === undefined || range instanceof RpcError) return "unreadable";
+  const pair = decoded(range.kvs[0]);
+  return pair && parseJoinRecord(utf8Decode(pair.value));
 }
 
 /** @param date A `Date` header, which has whole seconds. @param from,to The local times of request and response. */
@@ -192,8 +134,7 @@ function readClock(date: string, from: number, to: number): EndpointFacts["clock
 /** Queries lagging members again. In a busy cluster, a member can seem to lag only because it was queried earlier. */
 async function recheckLagging(
   endpoints: readonly EndpointFacts[],
-  tls: ClientTls,
-  timeoutMs: number,
+  probe: ServerProbe,
 ): Promise<readonly EndpointFacts[]> {
   const newest = Math.max(...endpoints.map(({ status }) => status?.raftIndex ?? 0));
   const isBehind = ({ status }: EndpointFacts): boolean =>
@@ -203,13 +144,8 @@ async function recheckLagging(
   return Promise.all(
     endpoints.map(async (endpoint) => {
       if (!isBehind(endpoint)) return endpoint;
-      try {
-        const { raftAppliedIndex: laterIndex } = await statusOf(endpoint.url, tls, timeoutMs);
-        return { ...endpoint, laterIndex };
-      } catch (failure) {
-        if (failure instanceof RpcError) return endpoint;
-        throw failure;
-      }
+      const later = await probe.call(endpoint.url, rpc.Maintenance.Status, {});
+      return later instanceof RpcError ? endpoint : { ...endpoint, laterIndex: later.raftAppliedIndex };
     }),
   );
 }

@@ -2,72 +2,68 @@
 
 import { isIP } from "node:net";
 import { normalName } from "#discovery/rules/domain-name.ts";
-import { EnvironmentError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { lookupFailure, openResolver } from "#lib/resolver.ts";
-import { tryGrpcCall } from "#tools/try-grpc-call.ts";
+import { lookupFailure } from "#lib/resolver.ts";
+import { ServerProbe } from "#tools/server-probe.ts";
 import { urlTarget } from "#wire/client/dial-target.ts";
-import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
-import { probeConnection } from "#wire/client/probe-connection.ts";
+import type { HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About, ServedZone } from "#wire/discovery/about.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import { Health } from "#wire/proto/gen/health.ts";
-import { DNS_TRIES, queryOverTcp, queryServer } from "../dns-query.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { addressesOf, queryOverTcp, queryServer, resolverWithin } from "../dns-query.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
 import type { DelegationFacts } from "../judge/delegation.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../judge/outside.ts";
-import { addressesOf } from "./dns.ts";
 import { askZone, hasAuthority } from "./zone.ts";
 
 /** Further zones, name servers and addresses in a response are ignored. */
 const LIST_MAX = 8;
 
 /** Returns a server's URL with its port, which the clients for members require. */
-export function withPort(url: string): string {
-  const { secure, host, port } = urlTarget(new ZonedUrl(url));
+export function withPort(url: string | URL): string {
+  const { secure, host, port } = urlTarget(typeof url === "string" ? new ZonedUrl(url) : url);
   return `${secure ? "https" : "http"}://${joinHostPort(host.replace("%", "%25"), port)}`;
 }
 
-export async function isService(url: string, tls: ClientTls, timeoutMs: number): Promise<boolean> {
-  const { body = "" } = (await get(url, "/version", tls, timeoutMs)) ?? {};
+/** Recognizes only quorate's discovery service, also on the plain port of a public one. */
+export async function isService(url: string, probe: ServerProbe): Promise<boolean> {
+  const { body = "" } = (await get(url, "/version", probe)) ?? {};
   return body.startsWith('{"quorate":') || body.includes(NEEDS_HTTPS);
 }
 
 /** @param url The service's base URL, without a trailing slash. */
-export async function askOutside(url: string, tls: ClientTls, timeoutMs: number): Promise<OutsideFacts> {
+export async function askOutside(url: string, probe: ServerProbe): Promise<OutsideFacts> {
   const { host, secure } = urlTarget(new ZonedUrl(url));
-  const [connection, addresses] = await Promise.all([
-    probeConnection(withPort(url), tls, timeoutMs),
-    addressesOf(host),
-  ]);
+  const [connection, addresses] = await Promise.all([probe.connect(withPort(url)), addressesOf(host)]);
   const isConnected = connection.type === "connected";
-  const ask = async (path: string) => (isConnected ? get(url, path, tls, timeoutMs) : undefined);
-  const [health, about, metrics, grpcFailure] = await Promise.all([
+  const ask = async (path: string) => (isConnected ? get(url, path, probe) : undefined);
+  const [health, about, metrics, grpc] = await Promise.all([
     ask("/health"),
     ask("/about").then((response) => parseAbout(response?.body ?? "")),
     ask("/metrics"),
-    isConnected ? askGrpc(url, tls, timeoutMs) : undefined,
+    isConnected ? unverified(probe).call(withPort(url), Health.Check, { service: "" }) : undefined,
   ]);
   const plain = async (path: string) =>
-    secure && about?.public ? get(`http://${joinHostPort(host, 80)}`, path, tls, timeoutMs) : undefined;
+    secure && about?.public ? get(`http://${joinHostPort(host, 80)}`, path, probe) : undefined;
   const [challenge, plainHealth] = await Promise.all([
     plain("/.well-known/acme-challenge/doctor"),
     plain("/health"),
   ]);
+  const grpcFailure = grpc instanceof RpcError ? grpc.message : undefined;
   return { url, host, addresses, connection, health, about, metrics, grpcFailure, challenge, plainHealth };
 }
 
 /** Asks this machine's resolver, the parent zone, and each name server over both transports. */
 export async function askDelegation(zone: ServedZone, timeoutMs: number): Promise<DelegationFacts> {
-  const resolver = await openResolver({ timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES });
+  const resolver = await resolverWithin(timeoutMs);
   const [resolverFailure, observed] = await Promise.all([
     resolver.resolveSoa(zone.name).then(
       () => undefined,
       (failure: unknown) => lookupFailure(zone.name, failure),
     ),
-    askZone(zone.name, { names: { https: zone.name, http: zone.name }, resolver, addressesOf, timeoutMs }),
+    askZone(zone.name, { names: { https: zone.name, http: zone.name }, resolver, timeoutMs }),
   ]);
   const delegated = observed?.name === zone.name ? observed.servers : [];
   // The service's own servers are asked even without a delegation, so that one run also finds a closed port.
@@ -114,33 +110,11 @@ export function parseAbout(body: string): About | undefined {
 }
 
 /** The certificate is judged separately, so that an invalid one does not hide other problems. */
-const unverified = (tls: ClientTls): ClientTls => ({
-  options: () => ({ ...tls.options(), rejectUnauthorized: false }),
-});
+const unverified = ({ tls, timeoutMs }: ServerProbe): ServerProbe =>
+  new ServerProbe({ options: () => ({ ...tls.options(), rejectUnauthorized: false }) }, timeoutMs);
 
-/** @returns undefined without a response. */
-async function get(
-  url: string,
-  path: string,
-  tls: ClientTls,
-  timeoutMs: number,
-): Promise<HttpResponse | undefined> {
+/** @param url May lack a port, and may have a path. @returns undefined without a response. */
+function get(url: string, path: string, probe: ServerProbe): Promise<HttpResponse | undefined> {
   const { host, pathname } = new ZonedUrl(url);
-  const request = {
-    method: "GET",
-    path: pathname.replace(/\/$/, "") + path,
-    headers: { Host: host },
-  } as const;
-  try {
-    return await requestMember(withPort(url), request, { tls: unverified(tls).options, timeoutMs });
-  } catch (failure) {
-    if (failure instanceof EnvironmentError) return undefined;
-    throw failure;
-  }
-}
-
-/** @returns the error text, or undefined if a call succeeds. */
-function askGrpc(url: string, tls: ClientTls, timeoutMs: number): Promise<string | undefined> {
-  const options = { endpoints: [withPort(url)], tls: unverified(tls), receiveBytesMax: 1024 };
-  return tryGrpcCall(options, (client) => client.call(Health.Check, { service: "" }, { timeoutMs }));
+  return unverified(probe).get(withPort(url), pathname.replace(/\/$/, "") + path, { Host: host });
 }

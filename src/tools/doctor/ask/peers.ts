@@ -1,19 +1,20 @@
 /** Queries members at their peer URLs for their cluster, version and clock. */
+import { excerpt } from "#client/http/excerpt.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
+import type { ServerProbe } from "#tools/server-probe.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
-import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { tlsErrorText } from "#wire/pki/tls-error.ts";
+import { textAt } from "../files/yaml-values.ts";
 
 export interface PeerAddress {
   /** Empty if only the URL is known. */
   readonly name: string;
   readonly url: string;
 }
-
-export type ProbeFailure = Exclude<ProbeResult, { type: "connected" }>;
 
 export interface PeerFacts extends PeerAddress {
   readonly connection: ProbeResult;
@@ -36,23 +37,18 @@ export interface PeerAnswer extends RemoteCluster {
 const PROBES = 5;
 
 /** @param isWaiting The peer is still bootstrapping and cannot respond, so only the connection is tested. */
-export async function askPeer(
-  peer: PeerAddress,
-  tls: ClientTls,
-  timeoutMs: number,
-  isWaiting: boolean,
-): Promise<PeerFacts> {
-  const connection = await probeConnection(peer.url, tls, timeoutMs, !isWaiting);
+export async function askPeer(peer: PeerAddress, probe: ServerProbe, isWaiting: boolean): Promise<PeerFacts> {
+  const connection = await probe.connect(peer.url, !isWaiting);
   if (connection.type !== "connected" || isWaiting)
     return { ...peer, connection, answer: undefined, reason: "" };
   // One connection is reused, so that round trips do not include its setup.
   const pool = new ConnectionPool();
-  const options: MemberRequestOptions = { tls: () => tls.options(), timeoutMs, pool };
+  const options: MemberRequestOptions = { tls: probe.tls.options, timeoutMs: probe.timeoutMs, pool };
   try {
     const cluster = await getMembers(peer.url, options);
     const { server: version } = await getVersion(peer.url, options);
     let best = await askTime(peer.url, options);
-    for (let probe = 1; probe < PROBES; probe++) {
+    for (let count = 1; count < PROBES; count++) {
       const next = await askTime(peer.url, options);
       if (next.roundTripMs < best.roundTripMs) best = next;
     }
@@ -74,21 +70,10 @@ async function askTime(
   const startedAt = performance.now();
   const { body } = await requestMember(url, { method: "GET", path: "/raft/probing" }, options);
   const roundTripMs = performance.now() - startedAt;
-  const here = Date.now() - roundTripMs / 2;
-  return { roundTripMs, aheadMs: timeIn(url, body) - here };
-}
-
-/** @throws EnvironmentError peer_answer */
-function timeIn(url: string, body: string): number {
-  try {
-    const { Now } = JSON.parse(body) as { readonly Now?: unknown };
-    const time = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
-    if (!Number.isNaN(time)) return time;
-  } catch {
-    // Invalid JSON gets the error below.
-  }
+  const aheadMs = Date.parse(textAt(parseJsonObject(body), "Now")) - (Date.now() - roundTripMs / 2);
+  if (!Number.isNaN(aheadMs)) return { roundTripMs, aheadMs };
   throw new EnvironmentError(
     "peer_answer",
-    `the response from ${url}/raft/probing has no timestamp: ${body.slice(0, 100)}`,
+    `the response from ${url}/raft/probing has no timestamp${excerpt(body)}`,
   );
 }

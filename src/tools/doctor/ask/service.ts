@@ -1,12 +1,12 @@
 /** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
 
+import { isTokenStatus } from "#client/http/response-shapes.ts";
 import { send, type TokenService } from "#client/http/token-service.ts";
 import { requestStatus } from "#client/http/token-status.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import type { StatusRefusal } from "#wire/discovery/token-status.ts";
+import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
-import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
 import type { ServiceFacts } from "../judge/service.ts";
 import { expectedFailure } from "../node-messages.ts";
 
@@ -24,38 +24,24 @@ export async function askService(token: TokenService, spelling: string): Promise
         return undefined;
       }),
     ]);
-    const isOurs = parsed !== undefined;
-    const reason = `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`;
-    const state = health.status >= 500 ? "failing" : isOurs && health.status !== 200 ? "unknown" : "ok";
-    // A declared member that has not started yet has no `from`, and its ID is provisional.
-    const otherSpelling = listAt(parsed, "members")
-      .filter(
-        (each) =>
-          textAt(each, "from") !== "" &&
-          textAt(each, "id") !== formatId(memberId(textsAt(each, "peer_urls"), spelling)),
-      )
-      .map((each) => textAt(each, "name"));
+    const status = isTokenStatus(parsed) ? parsed : undefined;
+    const members = status?.members ?? [];
+    const founders = members
+      .filter(({ role }) => role === "member")
+      .map(({ id, name, peer_urls }) => ({ id, name, peerUrls: peer_urls }));
     return {
       healthUrl,
-      state,
-      reason,
+      state:
+        health.status >= 500 ? "failing" : parsed !== undefined && health.status !== 200 ? "unknown" : "ok",
+      reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
-      label: textAt(parsed, "label"),
-      founders:
-        textAt(parsed, "cluster_id") === ""
-          ? undefined
-          : {
-              clusterId: textAt(parsed, "cluster_id"),
-              members: listAt(parsed, "members")
-                .filter((each) => textAt(each, "role") === "member")
-                .map((each) => ({
-                  id: textAt(each, "id"),
-                  name: textAt(each, "name"),
-                  peerUrls: textsAt(each, "peer_urls"),
-                })),
-            },
-      refusals: openRefusals(parsed),
-      otherSpelling,
+      label: status?.label ?? "",
+      founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
+      refusals: status === undefined ? [] : openRefusals(status),
+      // A declared member that has not started yet has no `from`, and its ID is provisional.
+      otherSpelling: members
+        .filter(({ from, id, peer_urls }) => from && id !== formatId(memberId(peer_urls, spelling)))
+        .map(({ name }) => name),
     };
   } catch (failure) {
     if (!(failure instanceof UnreachableError)) throw failure;
@@ -64,20 +50,12 @@ export async function askService(token: TokenService, spelling: string): Promise
 }
 
 /** Leaves out a refusal if the same name has registered since, or the cluster has completed or reported since. */
-function openRefusals(status: unknown): readonly StatusRefusal[] {
-  const members = listAt(status, "members");
-  const lastVoter = members.findLast((member) => textAt(member, "role") === "member");
-  const completedAt = textAt(status, "state") === "complete" ? textAt(lastVoter, "registered_at") : "";
-  return listAt(status, "refusals")
-    .map((each) => ({
-      time: textAt(each, "time"),
-      name: textAt(each, "name"),
-      address: textAt(each, "address"),
-      reason: textAt(each, "reason"),
-    }))
-    .filter(
-      ({ time, name }) =>
-        time >= (textAt(status, "signed", "reported_at") || completedAt) &&
-        !members.some((member) => textAt(member, "name") === name && textAt(member, "registered_at") > time),
-    );
+function openRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
+  const completedAt =
+    state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
+  return refusals.filter(
+    ({ time, name }) =>
+      time >= (signed?.reported_at ?? completedAt ?? "") &&
+      !members.some((member) => member.name === name && (member.registered_at ?? "") > time),
+  );
 }

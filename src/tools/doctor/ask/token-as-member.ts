@@ -16,6 +16,7 @@ const SYSTEM_BUNDLES = [
 ];
 const SYSTEM_FOLDER = "/etc/ssl/certs";
 
+/** Tries the member's CAs first. It uses doctor's own only if the member may have CAs that doctor cannot see. */
 export async function askTokenAsMember(
   { discovery, discoveryProxy }: NodeConfig,
   launch: Launch,

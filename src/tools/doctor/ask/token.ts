@@ -6,19 +6,19 @@ import { readV2 } from "#client/v2/requests.ts";
 import { type Failure, V2_ERROR } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { httpUrlsOf, readV3 } from "#client/v3/registry.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { UNKNOWN_AUTHORITY } from "../judge/certificate.ts";
 import type { ServiceFacts } from "../judge/service.ts";
 import type { SignedFacts } from "../judge/signed-token.ts";
 import type { Obstacle, TokenFacts } from "../judge/token.ts";
 import { expectedFailure } from "../node-messages.ts";
+import { withPort } from "./outside.ts";
 import { askService } from "./service.ts";
 import { askSignedToken } from "./signed-token.ts";
 
@@ -80,22 +80,9 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
     const values = found.members.map(({ value }) => value);
     return { type: "found", size: found.size, values, service: await askServiceOfV3(config, timeoutMs) };
   } catch (failure) {
-    const facts = failure instanceof RpcError ? failureOfRpc(failure) : undefined;
-    if (facts?.type === "unreachable") {
-      const [endpoint = ""] = config.endpoints;
-      const url = ZonedUrl.canParse(endpoint) ? new ZonedUrl(endpoint) : undefined;
-      if (url === undefined) return facts;
-      const obstacle = await obstacleAt(url, config, timeoutMs);
-      const isProxied =
-        Boolean(process.env["HTTPS_PROXY"] || process.env["https_proxy"]) &&
-        (await askServiceOfV3(config, timeoutMs))?.state === "ok";
-      return { ...facts, obstacle: obstacle ?? (isProxied ? "proxy" : undefined) };
-    }
-    if (facts !== undefined) return facts;
-    if (failure instanceof EnvironmentError)
-      return { type: "unreachable", reason: failure.message, obstacle: undefined };
-    if (failure instanceof RefusedError) return { type: "refused", reason: failure.message };
-    throw failure;
+    if (failure instanceof RpcError) return failureOfRpc(failure, config, timeoutMs);
+    const reason = expectedFailure(failure).message;
+    return failure instanceof RefusedError ? { type: "refused", reason } : { type: "unreachable", reason };
   }
 }
 
@@ -107,30 +94,25 @@ async function askServiceOfV3(
   return url && (await askService({ url, http: HttpClient.fromFiles(config), timeoutMs }, config.token));
 }
 
-function failureOfRpc({ code, message: reason }: RpcError): TokenFacts {
-  switch (code) {
-    case Code.notFound:
-      return { type: "unknown" };
-    case Code.unavailable:
-    case Code.deadlineExceeded:
-      return { type: "unreachable", reason, obstacle: undefined };
-    case Code.unimplemented:
-      return { type: "foreign", reason };
-    default:
-      return { type: "refused", reason };
-  }
+async function failureOfRpc(
+  { code, message: reason }: RpcError,
+  config: DiscoveryV3Config,
+  timeoutMs: number,
+): Promise<TokenFacts> {
+  if (code === Code.notFound) return { type: "unknown" };
+  if (code === Code.unimplemented) return { type: "foreign", reason };
+  if (code !== Code.unavailable && code !== Code.deadlineExceeded) return { type: "refused", reason };
+  const [url] = httpUrlsOf(config);
+  const obstacle = url && (await obstacleAt(url, config, timeoutMs));
+  const isProxied =
+    Boolean(process.env["HTTPS_PROXY"] || process.env["https_proxy"]) &&
+    (await askServiceOfV3(config, timeoutMs))?.state === "ok";
+  return { type: "unreachable", reason, obstacle: obstacle ?? (isProxied ? "proxy" : undefined) };
 }
 
 /** Looks for a TLS problem that explains why a listening service does not respond. */
 async function obstacleAt(url: URL, tls: TlsFiles, timeoutMs: number): Promise<Obstacle | undefined> {
-  const { protocol, hostname, port } = url;
-  const origin = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
-  const found = await probeConnection(
-    url instanceof ZonedUrl ? url.addZone(origin) : origin,
-    openTlsFiles(tls),
-    timeoutMs,
-  );
+  const found = await probeConnection(withPort(url), openTlsFiles(tls), timeoutMs);
   if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;
-  const refusal = found.type === "connected" ? found.shown?.refusal : undefined;
-  return refusal !== undefined && UNKNOWN_AUTHORITY.test(refusal) ? "authority" : undefined;
+  return found.type === "connected" && isUnknownAuthority(found.shown?.refusal) ? "authority" : undefined;
 }

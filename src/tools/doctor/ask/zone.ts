@@ -2,14 +2,13 @@
 import type { Resolver } from "node:dns/promises";
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
-import { queryServer } from "../dns-query.ts";
+import { addressesOf, queryServer } from "../dns-query.ts";
 import type { NameServer, ObservedZone } from "../judge/zone.ts";
 
 export interface ZoneQuery {
   /** The names of the SRV records, by the scheme of their members. */
   readonly names: Readonly<Record<"https" | "http", string>>;
   readonly resolver: Resolver;
-  readonly addressesOf: (host: string) => Promise<readonly string[]>;
   readonly timeoutMs: number;
 }
 
@@ -72,7 +71,7 @@ async function askServers(zone: Delegation, question: ZoneQuery): Promise<readon
       .slice(0, SERVER_ADDRESSES_MAX)
       .toSorted(([a], [b]) => a.localeCompare(b))
       .map(async ([name, glue]) => {
-        const addresses = glue.length > 0 ? glue : await question.addressesOf(name);
+        const addresses = glue.length > 0 ? glue : await addressesOf(name);
         return (addresses.length > 0 ? addresses : [""]).map((address) => ({ name, address }));
       }),
   );
@@ -135,6 +134,7 @@ async function askServer(
   };
 }
 
+/** An authoritative denial of the name also counts. */
 export const hasAuthority = (answer: Packet | undefined): boolean =>
   answer?.header.aa === 1 &&
   (answer.header.rcode === RCODE.NOERROR || answer.header.rcode === RCODE.NXDOMAIN);

@@ -64,6 +64,7 @@ export interface Mount {
   readonly target: string;
 }
 
+/** The site of a member that runs directly on this machine. */
 export const HERE: LaunchSite = { network: "local", localPath: (path) => path };
 
 /** Replaces an address that is assigned at boot. RFC 5737 reserves it for examples. */
@@ -79,6 +80,7 @@ export const unknownInvocation = (reason: string): Invocation => ({
   environment: {},
 });
 
+/** A folder is inside itself. Links are not followed. */
 export const isInside = (path: string, folder: string): boolean =>
   relative(folder, path).split("/")[0] !== "..";
 

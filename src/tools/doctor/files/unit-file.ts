@@ -45,6 +45,7 @@ export function loadUnitAt(given: string, text: string): Unit {
   );
 }
 
+/** @param folders In order of precedence. @throws EnvironmentError file_unreadable */
 export function loadUnit(name: string, folders: readonly string[], files: FileTree): Unit {
   const names = [name, name.replace(/@.*\./, "@.")];
   const main = names

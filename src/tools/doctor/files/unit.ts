@@ -51,6 +51,7 @@ export function launchOfUnit(unit: Unit, files: FileTree): Launch {
   };
 }
 
+/** Returns a directive's values with their specifiers expanded. @throws RefusedError for an unknown specifier. */
 export const valuesOf = (unit: Unit, key: string): readonly string[] =>
   (unit.directives.get(key) ?? []).map((value) => expandSpecifiers(unit, value));
 

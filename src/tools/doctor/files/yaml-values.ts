@@ -17,6 +17,7 @@ export function readDocuments(text: string): readonly unknown[] {
   }
 }
 
+/** Returns no entries for a value that is not a mapping. */
 export function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
   return typeof value === "object" && value !== null && !Array.isArray(value) ? Object.entries(value) : [];
 }

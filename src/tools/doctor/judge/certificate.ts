@@ -1,12 +1,10 @@
 /** Checks the certificate that a server presents. */
+
 import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
 import { certificateFaults } from "#wire/pki/certificate-faults.ts";
 import { oneLine } from "#wire/pki/key-pair.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { error, type Finding } from "../finding.ts";
-
-/** OpenSSL's codes for a chain that does not lead to a trusted CA. */
-export const UNKNOWN_AUTHORITY =
-  /^(?:UNABLE_TO_GET_ISSUER_CERT(?:_LOCALLY)?|UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)$/;
 
 export interface CertificateInput {
   readonly shown: PresentedCertificate;
@@ -20,13 +18,14 @@ export interface CertificateInput {
   readonly now: Date;
 }
 
+/** Reports an untrusted CA first. The codes begin with `certificate_`. */
 export function judgeCertificate(input: CertificateInput): readonly Finding[] {
   const { shown, label, host, usages, trustFlag, now } = input;
   const { certificate, refusal } = shown;
   const faults = certificateFaults(certificate, { now, usages, hosts: [host] }).map(({ code, what, fix }) =>
     error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix),
   );
-  if (refusal === undefined || !UNKNOWN_AUTHORITY.test(refusal)) return faults;
+  if (!isUnknownAuthority(refusal)) return faults;
   return [
     error(
       "certificate_authority",

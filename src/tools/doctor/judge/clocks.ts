@@ -16,6 +16,7 @@ const SKEW_MAX_MS = 1000;
 const PRECISE_MS = 100;
 const FIX = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)";
 
+/** If several members agree with each other, this machine's clock gets the blame. */
 export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
   const [best] = wrong.toSorted((a, b) => a.uncertainMs - b.uncertainMs);

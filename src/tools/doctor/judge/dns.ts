@@ -38,6 +38,7 @@ export interface DnsFacts {
 const SCHEMES = ["https", "http"] as const;
 const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
 
+/** Returns a name such as `_etcd-server-ssl-SUFFIX._tcp.DOMAIN`. */
 export function srvName(
   scheme: "https" | "http",
   { domain, suffix }: Pick<DnsFacts, "domain" | "suffix">,

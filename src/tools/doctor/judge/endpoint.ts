@@ -1,10 +1,10 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { plural } from "#lib/plural.ts";
+import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "../ask/health.ts";
-import type { ProbeFailure } from "../ask/peers.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { hostOf } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
@@ -57,65 +57,38 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
   ];
 }
 
-function connectionFailure(connection: ProbeFailure, label: string, input: EndpointInput): Finding {
-  const { member } = input;
-  const { url } = input.endpoint;
-  switch (connection.type) {
-    case "refused":
-      return error(
-        "member_down",
-        `${member === undefined ? `nothing is listening at ${url}` : `${label} is down`}: connection refused${toleranceText(input)}`,
-        "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
-      );
-    case "silent":
-      return error(
-        "member_down",
-        `the connection to ${label} timed out${toleranceText(input)}`,
-        "check that the machine is up and that its firewall allows the port",
-      );
-    case "unresponsive":
-      return error(
-        "endpoint_mute",
-        `${label} accepts connections but does not respond${member === undefined ? "; it is stuck or still waiting for other members" : ""}`,
-        member === undefined
-          ? "check the member's log, or run `quorate doctor -- etcd …` with its command line"
-          : "check its machine for a full or failing disk, CPU overload or a suspended process (`kill -CONT PID`), then restart the member",
-      );
-    case "unknownHost":
-      return error(
-        "endpoint_nameless",
-        `the host of ${label} does not resolve`,
-        "correct the URL, or the member's --advertise-client-urls",
-      );
-    case "noTls":
-      return error(
-        "endpoint_scheme",
-        `${label} serves http, not https`,
-        `use ${url.replace("https:", "http:")}, or enable TLS on the member (https client URLs, --cert-file and --key-file)`,
-      );
-    case "tls":
-      return error(
-        "endpoint_scheme",
-        `${label} serves https, not http`,
-        `use ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : ", and correct the member's --advertise-client-urls"}`,
-      );
-    case "wantsCertificate":
-      return error(
-        "endpoint_certificate",
-        `${label} requires a client certificate from a CA that it trusts`,
-        `pass ${TLS_FLAGS}`,
-      );
-    case "failed":
-      return error(
-        "endpoint_failed",
-        `the connection to ${label} failed: ${connection.reason}`,
-        "check the member's log for a rejected connection",
-      );
-    default:
-      return connection satisfies never;
-  }
-}
-
-function toleranceText({ voters }: EndpointInput): string {
-  return voters < 2 ? "" : `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
+function connectionFailure(
+  connection: ProbeFailure,
+  label: string,
+  { endpoint: { url }, member, voters }: EndpointInput,
+): Finding {
+  const remedies: Record<ProbeFailure["type"], readonly [code: string, fix: string]> = {
+    refused: [
+      "member_down",
+      "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
+    ],
+    silent: ["member_down", "check that the machine is up and that its firewall allows the port"],
+    unresponsive: [
+      "endpoint_mute",
+      member === undefined
+        ? "check in the member's log whether it still waits for other members, or run `quorate doctor -- etcd …` with its command line"
+        : "check its machine for a full or failing disk, CPU overload or a suspended process (`kill -CONT PID`), then restart the member",
+    ],
+    unknownHost: ["endpoint_nameless", "correct the URL, or the member's --advertise-client-urls"],
+    noTls: [
+      "endpoint_scheme",
+      `use ${url.replace("https:", "http:")}, or enable TLS on the member (https client URLs, --cert-file and --key-file)`,
+    ],
+    tls: [
+      "endpoint_scheme",
+      `use ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : ", and correct the member's --advertise-client-urls"}`,
+    ],
+    wantsCertificate: ["endpoint_certificate", `pass ${TLS_FLAGS}`],
+    failed: ["endpoint_failed", "check the member's log for a rejected connection"],
+  };
+  const [code, fix] = remedies[connection.type];
+  const tolerance = `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
+  const isDown = connection.type === "refused" && member !== undefined;
+  const what = isDown ? `${label} is down: connection refused` : describeFailure(connection, label);
+  return error(code, code === "member_down" && voters > 1 ? what + tolerance : what, fix);
 }

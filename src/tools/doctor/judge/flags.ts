@@ -4,10 +4,9 @@ import { plural } from "#lib/plural.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { certificateFaults } from "#wire/pki/certificate-faults.ts";
 import { isSignedBy, oneLine } from "#wire/pki/key-pair.ts";
-import type { OwnCertificate } from "../ask/certificates.ts";
 import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
-import { hostOf, judgeReach } from "../hosts.ts";
-import { listedMembers } from "../try/bootstrap.ts";
+import { hostOf, judgeReach, listedMembers } from "../hosts.ts";
+import type { OwnCertificate } from "../try/files.ts";
 
 export interface FlagsInput {
   readonly config: NodeConfig;

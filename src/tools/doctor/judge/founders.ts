@@ -5,8 +5,8 @@ import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import type { Launch, LaunchSite } from "../files/launch.ts";
 import { error, type Finding, moveAway, unchecked } from "../finding.ts";
-import { hostOf, reachOf } from "../hosts.ts";
-import { listedClusterId, listedMembers, usesDiscovery } from "../try/bootstrap.ts";
+import { hostOf, listedMembers, reachOf } from "../hosts.ts";
+import { listedClusterId, usesDiscovery } from "../try/bootstrap.ts";
 
 /** The usual cause is a package that started a single member before the member was configured. */
 export function* judgeOldData(
@@ -28,6 +28,7 @@ export function* judgeOldData(
   }
 }
 
+/** Checks the peer URLs of a member in a container or on another machine, where doctor cannot try them. */
 export function* judgeNetwork(config: NodeConfig, { network, hosts }: LaunchSite): Generator<Finding> {
   const listed = listedMembers(config.initialCluster);
   if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;

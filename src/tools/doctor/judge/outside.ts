@@ -1,10 +1,10 @@
 /** Judges a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
 import { excerpt } from "#client/http/excerpt.ts";
+import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
-import type { ProbeFailure } from "../ask/peers.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { isLoopback } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
@@ -63,38 +63,26 @@ export function judgeOutside(facts: OutsideFacts, now: Date): ReportSection {
 }
 
 function connectionFailure(connection: ProbeFailure, { url, host, addresses }: OutsideFacts): Finding {
-  const fail = (what: string, fix: string): Finding => error("service_unreachable", what, fix);
-  const at = `${url} (${addresses.join(", ")})`;
-  switch (connection.type) {
-    case "unknownHost":
-      return error(
-        "service_nameless",
-        `${host} does not resolve`,
-        `add the record \`${host}. IN A ADDRESS\` with the server's public address`,
-      );
-    case "refused":
-      return fail(
-        `nothing is listening at ${at}`,
-        "check that this is the server's address, and run `systemctl status quorate-discovery` there",
-      );
-    case "silent":
-    case "unresponsive":
-      return fail(
-        `${at} does not respond`,
-        "check that this is the server's address, and that its firewall allows the port",
-      );
-    case "noTls":
-    case "tls":
-      return fail(`${url} has the wrong scheme`, `use ${connection.type === "tls" ? "https" : "http"}://`);
-    case "wantsCertificate":
-    case "failed":
-      return fail(
-        `the ${url.startsWith("https:") ? "TLS handshake with" : "connection to"} ${at} failed${connection.type === "failed" ? excerpt(connection.reason) : ""}`,
-        `if the service has no certificate yet, ${LOG} says why; with --client-cert-auth, pass --cert and --key`,
-      );
-    default:
-      return connection satisfies never;
-  }
+  const firewall = "check that this is the server's address, and that its firewall allows the port";
+  const handshake = `if the service has no certificate yet, ${LOG} says why; with --client-cert-auth, pass --cert and --key`;
+  const fix = {
+    unknownHost: `add the record \`${host}. IN A ADDRESS\` with the server's public address`,
+    refused: "check that this is the server's address, and run `systemctl status quorate-discovery` there",
+    silent: firewall,
+    unresponsive: firewall,
+    noTls: "use http://",
+    tls: "use https://",
+    wantsCertificate: handshake,
+    failed: handshake,
+  }[connection.type];
+  if (connection.type === "unknownHost") return error("service_nameless", `${host} does not resolve`, fix);
+  const server = `${url} (${addresses.join(", ")})`;
+  // A service without a certificate ends the handshake just like one that requires a client's.
+  const what =
+    connection.type === "wantsCertificate"
+      ? `the TLS handshake with ${server} failed`
+      : describeFailure(connection, server);
+  return error("service_unreachable", what, fix);
 }
 
 function judgeTls(

@@ -2,9 +2,10 @@
 
 import { plural } from "#lib/plural.ts";
 import { parseVersion } from "#node/membership/version.ts";
+import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
-import type { PeerAnswer, PeerFacts, ProbeFailure } from "../ask/peers.ts";
+import type { PeerAnswer, PeerFacts } from "../ask/peers.ts";
 import { answering, error, type Finding, type ReportSection } from "../finding.ts";
 import { hostOf } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
@@ -96,60 +97,40 @@ function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
 }
 
 function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
-  const { url } = peer;
-  const label = nameOf(peer);
-  switch (connection.type) {
-    case "refused":
-      return error(
-        "peer_refused",
-        `nothing is listening at ${label}: connection refused`,
-        "start that member; if it is running, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
-      );
-    case "silent":
-      return error(
-        "peer_silent",
-        `the connection to ${label} timed out`,
-        `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
-      );
-    case "unknownHost":
-      return error(
-        "peer_nameless",
-        `the host of ${label} does not resolve`,
-        `correct the URL or add a DNS record, then check with \`getent hosts ${hostOf(url)}\``,
-      );
-    case "noTls":
-      return error(
-        "peer_scheme",
-        `${label} serves http, not https`,
-        "enable TLS on that member (https in --listen-peer-urls, --peer-cert-file and --peer-key-file), or use http on all members",
-      );
-    case "tls":
-      return error(
-        "peer_scheme",
-        `${label} serves https, not http`,
-        "use https in all peer URLs, including --initial-cluster, and set --peer-cert-file and --peer-key-file on every member",
-      );
-    case "wantsCertificate":
-      return error(
-        "peer_certificate",
-        `${label} requires a client certificate from a CA that it trusts`,
-        "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --cert and --key for doctor",
-      );
-    case "unresponsive":
-      return error(
-        "peer_mute",
-        `${label} accepts connections but does not respond; it is stuck or still waiting for other members`,
-        "start any missing members; otherwise check the member's log and disk, then restart it",
-      );
-    case "failed":
-      return error(
-        "peer_failed",
-        `the connection to ${label} failed: ${connection.reason}`,
-        "check the member's log for a rejected connection",
-      );
-    default:
-      return connection satisfies never;
-  }
+  const host = hostOf(peer.url);
+  const remedies: Record<ProbeFailure["type"], readonly [code: string, fix: string]> = {
+    refused: [
+      "peer_refused",
+      "start that member; if it is running, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
+    ],
+    silent: [
+      "peer_silent",
+      `if \`ping ${host}\` works, open the port in the firewall; otherwise check the address and the machine`,
+    ],
+    unknownHost: [
+      "peer_nameless",
+      `correct the URL or add a DNS record, then check with \`getent hosts ${host}\``,
+    ],
+    noTls: [
+      "peer_scheme",
+      "enable TLS on that member (https in --listen-peer-urls, --peer-cert-file and --peer-key-file), or use http on all members",
+    ],
+    tls: [
+      "peer_scheme",
+      "use https in all peer URLs, including --initial-cluster, and set --peer-cert-file and --peer-key-file on every member",
+    ],
+    wantsCertificate: [
+      "peer_certificate",
+      "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --cert and --key for doctor",
+    ],
+    unresponsive: [
+      "peer_mute",
+      "start any members that it waits for; otherwise check its log and disk, then restart it",
+    ],
+    failed: ["peer_failed", "check the member's log for a rejected connection"],
+  };
+  const [code, fix] = remedies[connection.type];
+  return error(code, describeFailure(connection, nameOf(peer)), fix);
 }
 
 function judgeClusters(answered: readonly Answered[], { identity }: PeersInput): readonly Finding[] {

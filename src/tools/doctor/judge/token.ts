@@ -1,14 +1,14 @@
 /** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
-import { readMemberValue } from "#client/registration/initial-cluster.ts";
+import { initialCluster } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { error, type Finding, judgeSize, moveAway, type ReportSection, unchecked } from "../finding.ts";
-import { type AdvertisedMember, judgeReach } from "../hosts.ts";
+import { type AdvertisedMember, judgeReach, listedMembers } from "../hosts.ts";
 import { judgeService, type ServiceFacts } from "./service.ts";
 
 export type TokenFacts =
-  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle: Obstacle | undefined }
+  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: Obstacle | undefined }
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
   /** The service does not know the token. */
@@ -78,6 +78,7 @@ const USE_JOIN =
   "to replace a dead member, get a join URL with `quorate adopt` and start with `quorate join` (see `quorate docs cluster/replace`)";
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
+/** @param url Shown if the token cannot be read. @param self The examined member, if any. */
 export function judgeToken(
   url: string,
   facts: TokenFacts,
@@ -136,23 +137,7 @@ function judgeFound(
       error("token_size", `the token has an invalid cluster size: ${JSON.stringify(written)}`, NEW_TOKEN),
     );
   }
-  const malformed: Finding[] = [];
-  const members = values.slice(0, size).flatMap((value): AdvertisedMember[] => {
-    try {
-      const pairs = readMemberValue(value);
-      return [{ name: pairs[0]?.name ?? "", urls: pairs.map(({ url }) => url) }];
-    } catch (failure) {
-      if (!(failure instanceof RefusedError)) throw failure;
-      malformed.push(
-        error(
-          "token_value",
-          `the registration ${JSON.stringify(value)} is not a valid NAME=URL list`,
-          NEW_TOKEN,
-        ),
-      );
-      return [];
-    }
-  });
+  const members = values.slice(0, size).flatMap(listedMembers);
   const missing = size - Math.min(size, values.length);
   const names = members.map(({ name }) => name).toSorted();
   const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
@@ -166,8 +151,7 @@ function judgeFound(
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...judgeUse(use, missing),
     ...(service === undefined ? [] : judgeService(service, missing > 0)),
-    ...malformed,
-    ...judgeDuplicates(members),
+    ...judgeRegistrations(values.slice(0, size)),
     ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
     ...judgeSelf(members, missing, self),
@@ -215,25 +199,14 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
   );
 }
 
-/** A duplicate name or URL keeps all members from starting. */
-function* judgeDuplicates(members: readonly AdvertisedMember[]): Generator<Finding> {
-  const names = members.map(({ name }) => name);
-  for (const name of new Set(names.filter((each, at) => names.indexOf(each) !== at))) {
-    const urls = members.filter((each) => each.name === name).flatMap((each) => each.urls);
-    yield error(
-      "duplicate_name",
-      `more than one member is named ${name} (${urls.join(", ")}), so the cluster cannot start`,
-      `give each member a unique --name, then ${NEW_TOKEN}`,
-    );
-  }
-  const urls = members.flatMap((member) => member.urls);
-  for (const url of new Set(urls.filter((each, at) => urls.indexOf(each) !== at))) {
-    const owners = members.filter((each) => each.urls.includes(url)).map(({ name }) => name);
-    yield error(
-      "duplicate_url",
-      `${owners.join(" and ")} advertise the same URL, ${url}, so the cluster cannot start`,
-      `give each member its own --initial-advertise-peer-urls, then ${NEW_TOKEN}`,
-    );
+/** Builds the member list as each member does. A malformed value, or a duplicate name or URL, keeps all from starting. */
+function* judgeRegistrations(values: readonly string[]): Generator<Finding> {
+  try {
+    initialCluster(values, "");
+  } catch (failure) {
+    if (!(failure instanceof RefusedError)) throw failure;
+    const code = failure.code === "value_malformed" ? "token_value" : failure.code;
+    yield error(code, `no member can start: ${failure.message}`, NEW_TOKEN);
   }
 }
 

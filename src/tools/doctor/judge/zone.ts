@@ -46,6 +46,7 @@ export function describeZone({ name, parent, servers }: ObservedZone): string {
   return `zone ${name}, ${parent === undefined ? "no delegation found" : `delegated by ${parent}`}, authoritative servers: ${listOf(good.map(nameOf))}`;
 }
 
+/** @param zone Undefined if no name servers are known. */
 export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverView): Generator<Finding> {
   const { domain, srvName, urls } = resolver;
   const dig = (server?: NameServer): string =>

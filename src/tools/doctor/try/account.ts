@@ -8,6 +8,7 @@ import { isInside, type SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { TLS_FILES } from "./files.ts";
 
+/** Runs `id` and `setpriv`. Without root, the result for another user is `unchecked`. */
 export function* tryAccount(
   config: NodeConfig,
   { user, groups, managed, writable }: SystemAccount,

@@ -7,11 +7,10 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
-import { addressesOf } from "../ask/dns.ts";
+import { addressesOf } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-import { isLoopback, isWildcard } from "../hosts.ts";
-import { listedMembers } from "./bootstrap.ts";
+import { isLoopback, isWildcard, listedMembers } from "../hosts.ts";
 
 interface Side {
   readonly flag: string;

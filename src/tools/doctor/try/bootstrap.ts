@@ -1,7 +1,6 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 import { isIP } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { parseUrlsMap } from "#lib/flags/go-url.ts";
 import { type AddressResolver, systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
@@ -12,7 +11,7 @@ import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
-import { type AdvertisedMember, hostOf } from "../hosts.ts";
+import { hostOf, listedMembers } from "../hosts.ts";
 import { expectedFailure } from "../node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
@@ -31,15 +30,6 @@ const FINDINGS: Partial<Record<ErrorCode, readonly [code: string, fix: string]>>
   duplicate_url: ["duplicate_url", "correct --initial-cluster on all members"],
 };
 
-/** Returns no members for an invalid list, which `tryFirstStart` reports. */
-export function listedMembers(text: string): readonly AdvertisedMember[] {
-  try {
-    return Array.from(parseUrlsMap(text), ([name, urls]) => ({ name, urls }));
-  } catch {
-    return [];
-  }
-}
-
 /** Returns the ID of the cluster that `--initial-cluster` and its token would create. */
 export function listedClusterId({ initialCluster, initialClusterToken }: NodeConfig): bigint {
   return clusterId(listedMembers(initialCluster).map(({ urls }) => memberId(urls, initialClusterToken)));
@@ -48,6 +38,7 @@ export function listedClusterId({ initialCluster, initialClusterToken }: NodeCon
 export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
   discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
 
+/** Returns at most one finding, because a start ends at its first error. */
 export function tryFirstStart(
   config: NodeConfig,
   site: LaunchSite,

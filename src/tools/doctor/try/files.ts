@@ -1,14 +1,15 @@
 /** Opens a member's certificates and keys with the node's own code. */
 
+import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
+import { readCertificates } from "#wire/pki/authority.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
-import { askCertificate, type OwnCertificate } from "../ask/certificates.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "../node-messages.ts";
@@ -21,6 +22,15 @@ export const TLS_FILES = [
   "trustedCaFile",
   "crlFile",
 ] as const;
+
+/** A certificate that the member presents. */
+export interface OwnCertificate {
+  readonly side: "client" | "peer";
+  readonly file: string;
+  readonly certificate: X509Certificate;
+  /** The file's chain and the trusted CAs. Undefined if the member uses the system's trust store. */
+  readonly authorities: readonly X509Certificate[] | undefined;
+}
 
 export interface OpenedFiles {
   /** How the member connects. A side whose files cannot be used connects without them. */
@@ -77,7 +87,10 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
     }
     try {
       const { client } = await openTlsSide(side, config, logger);
-      certificates.push(...askCertificate(side, config[`${side}Tls`]));
+      const { certFile: file, trustedCaFile } = config[`${side}Tls`];
+      const [certificate, ...chain] = file === "" ? [] : readCertificates(file);
+      const authorities = trustedCaFile === "" ? undefined : [...chain, ...readCertificates(trustedCaFile)];
+      if (certificate !== undefined) certificates.push({ side, file, certificate, authorities });
       return client;
     } catch (failure) {
       findings.push(

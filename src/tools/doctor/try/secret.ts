@@ -9,6 +9,7 @@ import type { Launch } from "../files/launch.ts";
 import { error, errorFrom, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
 
+/** @param secret Called only if the URL has no secret of its own. */
 export function trySecret(joinUrl: string, secret: () => string | undefined): readonly Finding[] {
   try {
     readJoinUrl(joinUrl, joinUrl.includes("#") ? undefined : secret());

@@ -2,11 +2,11 @@
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { alternativeNames } from "#wire/pki/host-name.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
-import type { OwnCertificate } from "../ask/certificates.ts";
-import { addressesOf } from "../ask/dns.ts";
+import { addressesOf } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { hostOf } from "../hosts.ts";
+import type { OwnCertificate } from "./files.ts";
 
 const FIX =
   "add the member's own name or IP address to the certificate, or publish a PTR record that the wildcard matches";

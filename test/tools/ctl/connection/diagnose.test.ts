@@ -47,7 +47,10 @@ test.for([
     "HERE is etcd's v2 proxy, which forwards only the v2 API; use the members' endpoints: http://[::1]:2379,http://b:2379",
   ],
   ["-ERR unknown command\r\n", "HERE is not an etcd server; check --endpoints"],
-  ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
+  [
+    "\x15\x03\x01\0\x02\x02\x46",
+    "HERE serves https, not http; use --endpoints=https://HERE with --cacert=FILE",
+  ],
 ] as const)("ctl diagnoses a server that responds with %j", async ([answer, hint]) => {
   expect(await told("http", answering(answer))).toEqual(hint);
 });
@@ -55,7 +58,7 @@ test.for([
 test("ctl's hint says that nothing listens on a closed port", async () => {
   const port = await freePort();
   expect(await diagnose(`http://127.0.0.1:${port}`, PLAIN, {})).toContain(
-    `nothing listens on 127.0.0.1:${port}`,
+    `nothing is listening at 127.0.0.1:${port}`,
   );
 });
 
@@ -88,7 +91,7 @@ test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration
   expect(await told("https", https(), { insecureSkipTlsVerify: true })).toBeUndefined();
   expect(await told("https", https())).toContain("signed by an unknown CA: set --cacert=FILE");
   expect(await told("https", answering("HTTP/1.1 400 Bad Request\r\n\r\n"), { cacert })).toBe(
-    "HERE does not use TLS: use --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
+    "HERE serves http, not https; use --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
   );
   // Like etcd's client port, this server silently closes connections with an unknown protocol.
   const curt = createServer((socket) =>
@@ -97,9 +100,9 @@ test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration
       else socket.end("HTTP/1.1 404 Not Found\r\n\r\n");
     }),
   );
-  expect(await told("https", curt, { cacert })).toContain("HERE does not use TLS");
+  expect(await told("https", curt, { cacert })).toContain("HERE serves http, not https");
   const strict = https({ ca: readFileSync(cacert), requestCert: true, rejectUnauthorized: true });
   expect(await told("https", strict, { cacert })).toBe(
-    "HERE requires a client certificate from a CA that it trusts: set --cert=FILE --key=FILE",
+    "HERE requires a client certificate from a CA that it trusts; set --cert=FILE --key=FILE",
   );
 });

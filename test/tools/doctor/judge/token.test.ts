@@ -20,6 +20,12 @@ test.each<[why: string, size: string, values: readonly string[], codes: readonly
     ["a=http://10.0.0.1:1", "b=http://127.0.0.1:2", "c=http://10.0.0.3:1"],
     ["address_unreachable"],
   ],
+  [
+    "a host name that begins like a loopback address",
+    "3",
+    ["a=http://127.example.com:1", "b=http://h:1", "c=http://h:2"],
+    [],
+  ],
   ["a single member on 0.0.0.0", "1", ["a=http://0.0.0.0:1"], []],
   [
     "one of several members on 0.0.0.0",

@@ -1,0 +1,68 @@
+/** Asks servers that may be broken or foreign, for `ctl` and `doctor`. It never retries, and uses no HTTP proxy. */
+import { EnvironmentError } from "#lib/errors.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
+import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
+import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
+
+/** A longer response counts as a failure. */
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Every URL must have a port and no path. Failures of the server or the network are results, not exceptions. */
+export class ServerProbe {
+  readonly tls: ClientTls;
+  /** The limit for each request. */
+  readonly timeoutMs: number;
+
+  constructor(tls: ClientTls, timeoutMs: number) {
+    this.tls = tls;
+    this.timeoutMs = timeoutMs;
+  }
+
+  /** @param greets If false, nothing is sent and no response is expected. */
+  connect(url: string, greets = true): Promise<ProbeResult> {
+    return probeConnection(url, this.tls, this.timeoutMs, greets);
+  }
+
+  async call<Q, R>(url: string, method: RpcMethod<Q, R>, request: Q): Promise<R | RpcError> {
+    const limits = { attemptsMax: 1, receiveBytesMax: RESPONSE_BYTES_MAX, ignoresHttpProxy: true };
+    const client = new GrpcClient({ endpoints: [url], tls: this.tls, isSecure: false, ...limits });
+    try {
+      return await client.call(method, request, { timeoutMs: this.timeoutMs });
+    } catch (failure) {
+      if (failure instanceof RpcError) return failure;
+      throw failure;
+    } finally {
+      client.close();
+    }
+  }
+
+  /** @returns undefined without an HTTP response. */
+  async get(url: string, path: string, headers = {}): Promise<HttpResponse | undefined> {
+    const request = { method: "GET", path, headers, responseBytesMax: RESPONSE_BYTES_MAX } as const;
+    try {
+      return await requestMember(url, request, { tls: this.tls.options, timeoutMs: this.timeoutMs });
+    } catch (failure) {
+      if (failure instanceof EnvironmentError) return undefined;
+      throw failure;
+    }
+  }
+}
+
+export type ProbeFailure = Exclude<ProbeResult, { type: "connected" }>;
+
+/** Returns a sentence without its period. @param server An address, or a name with its URL. */
+export function describeFailure(failure: ProbeFailure, server: string): string {
+  if (failure.type === "failed") return `the connection to ${server} failed: ${failure.reason}`;
+  return {
+    refused: `nothing is listening at ${server}: connection refused`,
+    silent: `the connection to ${server} timed out`,
+    unresponsive: `${server} accepts connections but does not respond`,
+    unknownHost: `the host of ${server} does not resolve`,
+    noTls: `${server} serves http, not https`,
+    tls: `${server} serves https, not http`,
+    wantsCertificate: `${server} requires a client certificate from a CA that it trusts`,
+  }[failure.type];
+}
