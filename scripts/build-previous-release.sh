@@ -1,14 +1,17 @@
 #!/bin/sh
-# Builds the previous release in .cache/previous-release, for the tests of upgrades. Does nothing if the folder exists.
+# Builds the previous release and its packages in .cache/previous-release, for the tests of upgrades. Keeps a finished build.
 set -eu
-# Version 0.1.0.
-commit=88ac84c
+# `npm version` rewrites these two lines.
+# Version 0.2.0.
+commit=9e6c6365
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release
-[ ! -d $target ] || exit 0
-rm -rf $target.new
-mkdir -p $target.new
-git archive $commit | tar -x -C $target.new
-(cd $target.new && npm ci --no-audit --no-fund --loglevel=error)
-mv $target.new $target
+[ ! -e $target/built-$commit ] || exit 0
+rm -rf $target
+mkdir -p $target
+git archive $commit | tar -x -C $target
+cd $target
+npm ci --no-audit --no-fund --loglevel=error
+for format in deb archive; do npm run --silent package -- --only $format --compression 0; done
+touch built-$commit

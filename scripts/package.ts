@@ -27,7 +27,6 @@ const FLAGS = {
     output: text("The folder for the packages", "release", "DIR"),
     compression: integer("The gzip level; 0 is fastest", 6, 0, 9),
     "node-folder": text("A Node installation to include instead of the pinned Node", "", "DIR"),
-    "as-version": text("The version that the packages report", VERSION, "VERSION"),
   },
 } as const;
 
@@ -40,9 +39,7 @@ async function main(argv: readonly string[]): Promise<number> {
     return 0;
   }
   refuseArguments(rest);
-  const { only, output, compression, nodeFolder, asVersion: version } = values;
-  if (!/^\d[\da-z.-]*$/.test(version))
-    throw new UsageError(`invalid version "${version}"; use one like 1.2.3`);
+  const { only, output, compression, nodeFolder } = values;
   if (process.platform !== "linux")
     throw new UsageError(`cannot package on ${process.platform}; use Linux, npm pack or the Dockerfile`);
   if (only !== "archive" && !existsSync("/etc/debian_version"))
@@ -52,12 +49,12 @@ async function main(argv: readonly string[]): Promise<number> {
   mkdirSync(output, { recursive: true });
   const stage = mkdtempSync(resolve(output, ".stage-"));
   process.on("exit", () => rmSync(stage, { recursive: true }));
-  const tree = await assembleTree(join(stage, "tree"), version, nodeFolder === "" ? fetchNode() : nodeFolder);
+  const tree = await assembleTree(join(stage, "tree"), VERSION, nodeFolder === "" ? fetchNode() : nodeFolder);
   if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
   for (const [format, name, write] of [
-    ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
-    ["deb", `quorate_${version}_${ARCHITECTURE}.deb`, writeDeb],
-    ["image", `quorate-${version}-image-${ARCHITECTURE}.tar`, writeImage],
+    ["archive", `quorate-${VERSION}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
+    ["deb", `quorate_${VERSION}_${ARCHITECTURE}.deb`, writeDeb],
+    ["image", `quorate-${VERSION}-image-${ARCHITECTURE}.tar`, writeImage],
   ] as const) {
     if (only !== "all" && only !== format) continue;
     const file = cleared(join(output, name));

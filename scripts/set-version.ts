@@ -1,6 +1,7 @@
 /**
  * `npm version X.Y.Z` runs this script after it has changed package.json and the lock file. The script sets the version
  * in the documents, the deployment files and their tests, and gives the changelog's unreleased section its heading.
+ * A sentence about history keeps its version if it omits the patch number, as in "0.2".
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,8 +12,8 @@ const PATHS = ["README.md", "docs", "deploy", "test/system/documents"];
 /** A whole version, and not a part of an address such as 10.0.2.0. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
 
-/** The upgrade examples go from the current version to this one. */
-const nextPatch = (version: string): string => version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+/** Names the release from which the upgrade examples start. */
+const PREVIOUS_SCRIPT = "scripts/build-previous-release.sh";
 
 function edit(file: string, change: (text: string) => string): void {
   writeFileSync(file, change(readFileSync(file, "utf8")));
@@ -25,11 +26,21 @@ await runMain("set-version", () => {
   if (!/^\d+\.\d+\.\d+$/.test(to))
     throw new UsageError(`invalid version "${to}"; restore package.json and the lock file, and use X.Y.Z`);
 
-  const replacements = new Map([
-    [from, to],
-    [nextPatch(from), nextPatch(to)],
-  ]);
-  const search = ["grep", "-IlF", "-e", from, "-e", nextPatch(from), "--", ...PATHS];
+  const replacements = new Map([[from, to]]);
+  if (from !== to)
+    edit(PREVIOUS_SCRIPT, (text) =>
+      text.replace(/^# Version (.*)\.\ncommit=.*/m, (_, previous: string) => {
+        if (previous !== from) replacements.set(previous, from);
+        return `# Version ${from}.\ncommit=v${from}`;
+      }),
+    );
+  const search = [
+    "grep",
+    "-IlF",
+    ...[...replacements.keys()].flatMap((each) => ["-e", each]),
+    "--",
+    ...PATHS,
+  ];
   for (const file of execFileSync("git", search, { encoding: "utf8" }).trim().split("\n"))
     edit(file, (text) => text.replaceAll(VERSION, (version) => replacements.get(version) ?? version));
   edit("CHANGELOG.md", (text) => text.replace(/^## Unreleased.*/m, `## ${to}`));

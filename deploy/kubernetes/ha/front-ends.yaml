@@ -51,7 +51,7 @@ spec:
             matchLabels: { app: quorate-discovery }
       containers:
         - name: quorate
-          image: registry.example.com/quorate:0.2.0
+          image: registry.example.com/quorate:0.3.0
           args:
             - serve
             - --listen-http=http://0.0.0.0:8087

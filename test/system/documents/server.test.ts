@@ -11,18 +11,18 @@ import { findSessions } from "#test/support/lab/typed.ts";
 import { typeStrictly } from "#test/support/lab/typist.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-const PREVIOUS = join(ROOT, ".cache/previous-release");
-/** The documents upgrade to this version. */
-const NEXT_VERSION = "0.2.1";
+const PREVIOUS = join(ROOT, ".cache/previous-release/release");
 /** Sessions with Docker or the previous release run only in CI. */
 const SLOW = /^\$ docker |install_previous/m;
 const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 const packages = shared(async (release) => {
-  const script = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
-  await release.ok(process.execPath, script);
-  await release.ok(process.execPath, [...script, "--only=deb", `--as-version=${NEXT_VERSION}`]);
+  await release.ok(process.execPath, [
+    join(ROOT, "scripts/package.ts"),
+    "--compression=0",
+    "--output=packages",
+  ]);
   return join(release.dir, "packages");
 });
 
