@@ -18,7 +18,7 @@ const BOTH_STORES = {
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/cli/commands/serve.test.ts",
-    "test/interop/discovery/**/!(clients|token-refusals).test.ts",
+    "test/interop/discovery/**/!(clients|signed-only|token-refusals).test.ts",
   ],
 };
 

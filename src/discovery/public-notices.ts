@@ -5,6 +5,7 @@ import type { ServeOptions } from "./config/serve-flags.ts";
 import { servedZones } from "./config/served-zones.ts";
 import { isWithin } from "./rules/domain-name.ts";
 
+/** The message of the log line that service-wording.ts turns into a banner. */
 export const DELEGATE = "delegate DNS with these records in the parent zone";
 
 export function logPublicNotices(host: string, options: ServeOptions, logger: Logger): void {

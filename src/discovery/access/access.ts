@@ -21,6 +21,7 @@ export interface AccessOptions {
   readonly requireOwnerKey?: boolean;
 }
 
+/** A client's normalised address, and the key that it has sent but that is not checked yet. */
 export interface Credentials {
   readonly from: string;
   readonly key: string | undefined;

@@ -47,6 +47,7 @@ export class KeyFile {
   }
 }
 
+/** Whether the text has the syntax of a key: 16 to 256 visible ASCII characters that do not begin with `#`. */
 export function isKey(text: string): boolean {
   return /^(?!#)[!-~]{16,256}$/.test(text);
 }
@@ -57,6 +58,7 @@ export function typedKey(field: string | null): string {
   return second.startsWith("#") ? first : second;
 }
 
+/** Returns the key's SHA-256, which has a fixed length and can therefore be compared in constant time. */
 export function digestOf(key: string): Buffer {
   return hash("sha256", key, "buffer");
 }

@@ -1,5 +1,6 @@
 /** Decides when to renew a certificate and when to retry. All times are in ms. Pure. */
 
+/** A certificate's notBefore and notAfter, since 1970. */
 export interface Validity {
   readonly fromMs: number;
   readonly toMs: number;

@@ -203,6 +203,7 @@ export const SERVE_FLAGS = {
   },
 };
 
+/** The flags of `--help`, and the ignored ones. */
 export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Ignored: IGNORED_FLAGS };
 
 /** The validated flags. The help texts above describe each field. */

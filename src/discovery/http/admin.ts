@@ -12,7 +12,7 @@ import { credentialsOf } from "./credentials.ts";
 import { decodePath, discoveryUrlOf } from "./key-path.ts";
 import { parametersOf, queryOf, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { statusOf } from "./status.ts";
+import { tokenStatus } from "./status.ts";
 import { tokenSummary } from "./token-summary.ts";
 import { JSON_TYPE } from "./v2-error.ts";
 
@@ -30,6 +30,7 @@ export const LIST_PARAMETERS = {
 
 export const EXTEND_PARAMETERS = { extend: EXTENSION };
 
+/** Sets the context's `caller`. @throws RefusedError like `Access.admin`. */
 export function requireAdminKey(services: HttpServices): HttpMiddleware {
   return (c, next) => {
     c.set("caller", services.access.admin(credentialsOf(services, c)));
@@ -37,6 +38,7 @@ export function requireAdminKey(services: HttpServices): HttpMiddleware {
   };
 }
 
+/** Responds with one step of a search. The cursor is the registry's own, in base64url. */
 export function listTokens({ discovery }: HttpServices): HttpHandler {
   return async (c) => {
     const { olderThan, newerThan, cursor, ...filters } = readParameters(LIST_PARAMETERS, queryOf(c));
@@ -85,7 +87,7 @@ async function details(services: HttpServices, c: HttpContext, cluster: Cluster)
   // One commit ends the writes of many requests at once, and a large token is slow to describe.
   await requestLane(c).nextTurn();
   const url = discoveryUrlOf(cluster, services.urls.baseOf(c));
-  return json({ ...tokenSummary(cluster), url, ...statusOf(services, cluster) });
+  return json({ ...tokenSummary(cluster), url, ...tokenStatus(services, cluster) });
 }
 
 function json(result: TokenList | TokenDetails): Response {

@@ -110,6 +110,7 @@ export function discoveryUrlOf({ token, kind, members }: Cluster, base: string):
   );
 }
 
+/** Returns undefined if the percent-encoding is invalid. */
 export function decodePath(path: string): string | undefined {
   if (!path.includes("%")) return path;
   try {

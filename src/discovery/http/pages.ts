@@ -43,6 +43,7 @@ export function readiness(discovery: Pick<Discovery, "checkReady">): HttpHandler
   };
 }
 
+/** With `--private-metrics`, a request from another machine or through a proxy needs an admin key. */
 export function metricsPage(services: HttpServices): HttpHandler {
   const { registry } = services.metrics;
   return async (c) => {
@@ -89,6 +90,7 @@ export function securityText({ options: { contact } }: HttpServices): HttpHandle
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
+/** Responds with the home page for a browser, and with a usage text for other clients. */
 export function home(services: HttpServices, browser: BrowserPages): HttpHandler {
   return (c) =>
     wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : usage(services.urls.baseOf(c), services);

@@ -29,13 +29,13 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
 
 /** @param index The registry index at which `cluster` was read. */
 export function answerStatus(services: HttpServices, cluster: Cluster, index: number): Response {
-  const status = statusOf(services, cluster);
+  const status = tokenStatus(services, cluster);
   const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
 /** The admin API includes these fields. scripts/reference/openapi/schemas.ts describes them. */
-export function statusOf({ options, dns }: HttpServices, cluster: Cluster): TokenStatus {
+export function tokenStatus({ options, dns }: HttpServices, cluster: Cluster): TokenStatus {
   // A declared member is not waiting until it has registered.
   const waiting = isSealed(cluster) ? [] : votersOf(cluster).filter((member) => member.from !== "");
   const health = healthOf(cluster, Date.now());

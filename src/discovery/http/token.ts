@@ -93,6 +93,7 @@ export function getDomain(services: HttpServices): HttpMiddleware {
   };
 }
 
+/** Responds with a v2 node, a long poll or the status. `keyFailure` answers the errors of this and the other handlers. */
 export async function getKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const parameters = queryOf(c);
   if (!wantsStatus(c, parameters) || parameters.has("wait"))
@@ -127,6 +128,7 @@ function nodeOf(key: KeyName, cluster: Cluster, sorted = false): V2Node {
 
 // ---- PUT
 
+/** Registers a member, or creates a custom token. */
 export async function putKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const [key] = namesOf(services, c).toReversed();
   if (key === undefined) return refuseGone(undefined);
@@ -211,6 +213,7 @@ function discoveryUrlQuery(c: HttpContext): string {
 
 // ---- DELETE
 
+/** Deletes a token, or a member of an incomplete one. */
 export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = await locate(services, c);
   const { node } = key;

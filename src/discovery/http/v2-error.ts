@@ -40,6 +40,7 @@ export function statusOf(name: V2RefusalName): number {
 
 export const JSON_TYPE = "application/json";
 
+/** @param index The client may wait from the next index. */
 export function v2ErrorBody(name: V2RefusalName, cause: string, index: number): string {
   const { errorCode, message } = V2_ERRORS[name];
   return JSON.stringify({ errorCode, message, cause, index });

@@ -52,6 +52,7 @@ export interface Bucket {
   readonly bytes?: number | undefined;
 }
 
+/** Omits the names whose sum is 0. */
 export function addCounts(all: readonly (Counts | undefined)[]): Counts {
   const sum: Record<string, number> = {};
   for (const counts of all)
@@ -64,14 +65,21 @@ export function addHour(stored: Hour | undefined, added: Hour): Hour {
   return stored?.hour === added.hour ? { ...added, counts: addCounts([stored.counts, added.counts]) } : added;
 }
 
+/** Joins the intervals that are at most `gapMs` apart. @param intervals Sorted by their start. */
+export function joinIntervals(intervals: readonly Interval[], gapMs: number): Interval[] {
+  const joined: Interval[] = [];
+  for (const [from, to] of intervals) {
+    const last = joined.at(-1);
+    if (last !== undefined && from - last[1] <= gapMs) joined.splice(-1, 1, [last[0], Math.max(last[1], to)]);
+    else joined.push([from, to]);
+  }
+  return joined;
+}
+
 /** Front ends may report the same outage, so this is a union. */
 export function addUptime(stored: Uptime | undefined, added: Uptime, now: number): Uptime {
-  const outages: Interval[] = [];
-  for (const [from, to] of [...(stored?.outages ?? []), ...added.outages].toSorted(([a], [b]) => a - b)) {
-    const last = outages.at(-1);
-    if (last !== undefined && from <= last[1]) outages.splice(-1, 1, [last[0], Math.max(last[1], to)]);
-    else if (to > now - HOURS_MAX * HOUR_MS) outages.push([from, to]);
-  }
+  const all = [...(stored?.outages ?? []), ...added.outages].toSorted(([a], [b]) => a - b);
+  const outages = joinIntervals(all, 0).filter(([, to]) => to > now - HOURS_MAX * HOUR_MS);
   const longest = outages.toSorted((a, b) => b[1] - b[0] - (a[1] - a[0])).slice(0, OUTAGES_MAX);
   return {
     since: Math.min(stored?.since ?? added.since, added.since),

@@ -14,6 +14,7 @@ export const TOKEN_FILTERS = {
 
 export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1000, LIFETIME_MS_MAX);
 
+/** Removes a flag's default, so that an absent flag is undefined. */
 export function optional<T>(flag: Flag<T>): Flag<T | undefined> {
   return { ...flag, fallback: undefined, shown: "" };
 }

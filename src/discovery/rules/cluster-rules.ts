@@ -379,6 +379,7 @@ export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: n
 
 // ---- deleting and expiring
 
+/** @param now Milliseconds since 1970. A token has expired at exactly its `expiresAt`. */
 export function isExpired(cluster: Cluster, now: number): boolean {
   return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
 }

@@ -125,6 +125,7 @@ export interface Cluster {
 
 export type MemberRole = "member" | "proxy";
 
+/** @param rank A position in `Cluster.members`. */
 export function roleOf(cluster: Pick<Cluster, "size">, rank: number): MemberRole {
   return rank < cluster.size ? "member" : "proxy";
 }
@@ -139,6 +140,7 @@ export function lastIndexOfNew(cluster: Cluster): number {
   return cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
 }
 
+/** Whether the cluster is complete, so that its voting members can no longer change by registration. */
 export function isSealed(cluster: Cluster): boolean {
   return cluster.sealedIndex !== undefined;
 }

@@ -54,6 +54,7 @@ export function refuseOtherProtocol(
   );
 }
 
+/** Compares normalised client addresses. All loopback addresses are one machine. */
 export function sameMachine(a: string, b: string): boolean {
   return a === b || (isLoopbackAddress(a) && isLoopbackAddress(b));
 }

@@ -13,6 +13,7 @@ const REPEAT_INTERVAL_MS = 60_000;
 
 type Refusals = readonly RefusedRegistration[];
 
+/** Shortens the name and the reason, and replaces their control characters. @param time Milliseconds since 1970. */
 export function refusedRegistration(
   { value, from }: RegisterRequest,
   reason: string,
@@ -20,9 +21,9 @@ export function refusedRegistration(
 ): RefusedRegistration {
   return {
     time,
-    name: printable(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
+    name: sanitized(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
     address: from,
-    reason: printable(reason, REASON_LENGTH_MAX),
+    reason: sanitized(reason, REASON_LENGTH_MAX),
   };
 }
 
@@ -55,6 +56,6 @@ function isSameMember(a: RefusedRegistration, b: RefusedRegistration): boolean {
 }
 
 /** Refused input has passed no validation, and tools print it to terminals. */
-function printable(text: string, lengthMax: number): string {
+function sanitized(text: string, lengthMax: number): string {
   return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
 }

@@ -132,6 +132,7 @@ function schemeWarnings(voters: readonly Voter[]): string[] {
   return warnings;
 }
 
+/** The end of the one warning that a page on loopback leaves out. */
 export const ONE_MACHINE_ONLY = "this works only while the whole cluster is on one machine";
 
 function addressWarnings(voters: readonly Voter[]): string[] {

@@ -39,6 +39,7 @@ export interface StorageOptions {
   readonly trustsClients?: boolean;
 }
 
+/** The sizes are in bytes. */
 export interface StorageState {
   readonly limit: number;
   /** The bytes that new tokens can still use. */

@@ -121,7 +121,7 @@ export function keyValueOf({ key, value, revision }: Pair): KeyValue {
 /** The service has no real cluster or member ID, so both are "quorate" in ASCII. */
 const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
 
-/** Returns the header of a response. `revision` is the registry's last index. */
+/** Returns the header of a response. `revision` is the token's last index. */
 export function headerAt(revision: number): ResponseHeader {
   return { clusterId: SERVICE_ID, memberId: SERVICE_ID, revision, raftTerm: 1 };
 }

@@ -22,6 +22,7 @@ export function rpcErrorOf({ logger, urls }: ProtocolServices, call: Call, error
   );
 }
 
+/** The error for a key range that is not within one token. */
 export const OUTSIDE = new RpcError(
   Code.permissionDenied,
   "etcdserver: permission denied: this is a discovery service; you can read only one token at" +

@@ -13,6 +13,7 @@ import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { notifiedSecondary } from "#test/discovery/support/notified-secondary.ts";
+import { domainOf } from "#test/discovery/support/token-label.ts";
 import {
   both,
   ETCDS,
@@ -160,6 +161,9 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   expect(await lookUp("_etcd-client._tcp.example.test", "SRV")).toBe(
     `0 0 ${member.clientPort} new.example.test.`,
   );
+  // A token that owns a domain keeps its name in the zone, which `?domain` does not print.
+  const inZone = domainOf(new URL(bare).pathname.slice(1));
+  expect(await lookUp(`_etcd-server._tcp.${inZone}`, "SRV")).toContain(` ${peerPort} `);
 
   // The token is lost twice: by a deletion, and with the registry of a service that now needs a key.
   const again = ["adopt", "--discovery", url, "--endpoints", member.clientUrl, "--domain=example.test"];

@@ -6,6 +6,7 @@ import {
   type Bucket,
   bucketsOf,
   type Interval,
+  joinIntervals,
   medianMsOf,
   PERIODS,
   type Period,
@@ -94,12 +95,14 @@ export class ActivityView {
     });
     const unknownUntil = Math.floor(this.#activity.since / bucketMs) * bucketMs;
     const isYoung = unknownUntil > this.#from;
+    // Outages that would touch are joined, so that many short ones do not make the page large.
+    const shaded = joinIntervals(this.#outages, bucketMs / 4);
     const bars: Bars = {
       labels,
       axis: this.#period === "day" ? ["24 h ago", "now"] : [labels[0] ?? "", "today"],
       shades: [
         ...(isYoung ? [[0, place(unknownUntil), "unknown"] as const] : []),
-        ...this.#shadedOutages(bucketMs / 4).map(([from, to]) => [place(from), place(to), "down"] as const),
+        ...shaded.map(([from, to]) => [place(from), place(to), "down"] as const),
       ],
     };
     const summary = `in the last ${PERIOD_NAMES[this.#period]}`;
@@ -110,17 +113,6 @@ export class ActivityView {
     return html`<div id="charts" class="bars">${all.map((series) => chart({ ...series, bars, summary: `${summary}: ${series.headline}` }))}</div>
 <p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span class="unknown">No data before ${dateText(this.#activity.since)}</span>` : ""}</p>
 <div class="folds"><details><summary>Show as a table</summary><div class="numbers" role="region" aria-label="The numbers of the charts" tabindex="0"><table><thead><tr><th>UTC${all.map(({ name }) => html`<th>${name}`)}<tbody>${rows.toReversed()}</table></div></details></div>`;
-  }
-
-  /** Joins outages that would touch in a chart, so that many short ones do not make the page large. */
-  #shadedOutages(apartMs: number): Interval[] {
-    const joined: Interval[] = [];
-    for (const [from, to] of this.#outages) {
-      const last = joined.at(-1);
-      if (last !== undefined && from - last[1] < apartMs) joined.splice(-1, 1, [last[0], to]);
-      else joined.push([from, to]);
-    }
-    return joined;
   }
 
   outages(): Markup {

@@ -51,6 +51,7 @@ export function ageText(cluster: Cluster, { state, checkedAt }: HealthVerdict, n
     : html`Checked ${agoText(checkedAt, now)}. ${backup}`;
 }
 
+/** Empty if there is no problem but silence, which the verdict already shows. */
 export function problemsBanner(verdict: HealthVerdict, root: string): Markup | "" {
   const problems = verdict.problems.filter(({ kind }) => kind !== "silent");
   const [worst] = problems;

@@ -4,6 +4,7 @@ import { copyable } from "#wire/web/copyable.ts";
 import type { PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 
+/** @param tokenLink The relative path to the token's page. */
 export function ownerKeyPage(tokenLink: string, ownerKey: string): PageContent {
   const title = "Token created";
   return {

@@ -27,6 +27,7 @@ const BLOCK_PORTS = 20;
 /** The members that fit in one block. */
 export const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
 
+/** @param host The host of a URL, with brackets around an IPv6 address. */
 export function isLoopbackHost(host: string): boolean {
   return /^(?:localhost|127\.[\d.]+|\[::1\])$/i.test(host);
 }

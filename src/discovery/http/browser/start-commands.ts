@@ -71,6 +71,7 @@ const NO_ETCD_NEEDED =
 const TOGETHER =
   "Paste this into a terminal and leave it running. Ctrl-C stops these members and deletes their data.";
 
+/** Whether the page's visitor reaches the service on loopback. */
 export function isLocalService({ base }: Pick<CommandContext, "base">): boolean {
   return isLoopbackHost(hostOf(base));
 }

@@ -45,6 +45,7 @@ const LINKS: readonly Link[] = [
 /** The pages to which a sign-in may return. */
 const PLACE = /^admin\/(?:list|token)(?:\?[!-~]{0,2000})?$/;
 
+/** Without `--admin-key`, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
   const { access, clients, discovery, logger, urls } = services;
   const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });

@@ -30,6 +30,7 @@ export function startSession(origin: string | undefined, name: string, key: stri
   return generateSignedCookie(NAME, value, secretOf(digestOf(key)), attributes(origin, LIFETIME_SECONDS));
 }
 
+/** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until its end. */
 export function endSession(origin: string | undefined): string {
   return generateCookie(NAME, "", attributes(origin, 0));
 }

@@ -41,6 +41,7 @@ export function wantedSizeOf(cluster: Cluster): number {
   return reportOf(cluster)?.size ?? cluster.size;
 }
 
+/** The number of voting members that can still join. */
 export function vacanciesOf(cluster: Cluster): number {
   return Math.max(0, wantedSizeOf(cluster) - currentVoters(cluster).length);
 }

@@ -24,6 +24,7 @@ export function descriptorOf({ signed }: Pick<Cluster, "signed">): Descriptor | 
   return signed?.descriptor && messageIn("descriptor", signed.descriptor);
 }
 
+/** The last report. Undefined for an open token, and until the cluster has reported. */
 export function reportOf({ signed }: Cluster): Report | undefined {
   return signed?.report && messageIn("report", signed.report);
 }

@@ -1,0 +1,39 @@
+/** A signed token keeps unmodified etcd out. */
+
+import { expect, test } from "vitest";
+import { ETCDS, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
+import { startMember } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
+
+test.concurrent.for(ETCDS)(
+  "%s exits on a signed token, and prints an error that names quorate join",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await sharedService(lab);
+    const joinUrl = await service.newSignedToken(1);
+    const url = joinUrl.replace(/#.*/s, "");
+    for (const [at, discovery] of [joinUrl, url, `${service.url}/${new TokenKey().token}`].entries()) {
+      const { program } = await startMember(lab, etcd, { name: `m${at}`, flags: ["--discovery", discovery] });
+      expect(await program.ends()).toMatchObject({ code: 1 });
+      expect(program.output).toMatch(/this is a signed token.*quorate join/);
+    }
+    expect(await service.status(url)).toMatchObject({ members: [] });
+  },
+);
+
+test.for([
+  ["etcd 3.6", etcd36],
+  ["etcd 3.7", etcd37],
+] as const)("%s exits on a signed --discovery-token, and names quorate join", async ([, found], context) => {
+  const [lab, etcd] = openLab(context, found);
+  const service = await sharedService(lab);
+  const flags = ["--discovery-token", new TokenKey().token, "--discovery-endpoints", service.url];
+  const { program } = await startMember(lab, etcd, { name: "a", flags });
+  expect(await program.ends()).toMatchObject({ code: 1 });
+  expect(program.output).toContain("quorate join");
+});
