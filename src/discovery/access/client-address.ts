@@ -4,7 +4,7 @@ import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
-import { cachedFor } from "#lib/cached-for.ts";
+import { cachedFor } from "#lib/limits/cached-for.ts";
 import { Networks } from "#lib/networks.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";

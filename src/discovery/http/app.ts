@@ -3,7 +3,7 @@
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
 import { Hono } from "hono";
-import { cachedFor } from "#lib/cached-for.ts";
+import { cachedFor } from "#lib/limits/cached-for.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";

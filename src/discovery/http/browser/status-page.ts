@@ -1,8 +1,8 @@
 /** The public page `/status`. It shows neither refusals nor storage, which would tell an attacker how far a flood has got. */
 import { html, raw } from "hono/html";
 import type { Discovery } from "#discovery/service/service.ts";
-import { cachedFor } from "#lib/cached-for.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { cachedFor } from "#lib/limits/cached-for.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
