@@ -1,5 +1,5 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import { COMMANDS, runCli } from "#cli/run.ts";
+import { expect, test } from "vitest";
+import { COMMANDS } from "#cli/run.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { must } from "#lib/assert.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
@@ -13,23 +13,14 @@ import { ROOT } from "#tools/ctl/commands.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { splitWords } from "#tools/ctl/split-words.ts";
 import { allManuals } from "./support/all-manuals.ts";
+import { runHere } from "./support/run-here.ts";
 
 const manuals = await allManuals();
 
 /** Returns both streams of a command that runs in this process. */
 async function printed(line: string): Promise<string> {
-  let text = "";
-  const spies = [process.stdout, process.stderr].map((stream) =>
-    vi.spyOn(stream, "write").mockImplementation((part) => {
-      text += String(part);
-      return true;
-    }),
-  );
-  const restore = (): void => spies.forEach((spy) => spy.mockRestore());
-  onTestFinished(restore);
-  await runCli(line.split(" "));
-  restore();
-  return text;
+  const { stdout, stderr } = await runHere(line.split(" "));
+  return stdout + stderr;
 }
 
 /** Parses the words after `quorate` as the command does, and returns the command's name. */

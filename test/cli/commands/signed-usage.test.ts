@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { quorate, serveHttp } from "../support/command.ts";
+import { runHere } from "../support/run-here.ts";
 
 const KEY = new TokenKey();
 const SIGNED = `http://127.0.0.1:1/${KEY.token}`;
@@ -34,7 +35,7 @@ test.for([
   ["token show JOIN_URL", 2, "missing --access-key-file"],
   ["discover --discovery JOIN_URL", 1, "quorate join"],
 ] as const)("quorate %s exits with %i and says: %s", async ([line, code, advice]) => {
-  const outcome = await quorate(line.split(" ").map((word) => WORDS[word] ?? word));
+  const outcome = await runHere(line.split(" ").map((word) => WORDS[word] ?? word));
   expect(outcome).toMatchObject({ code, stdout: "", stderr: expect.stringContaining(advice) });
   expect(outcome.stderr).not.toContain(KEY.reveal());
 });

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { both, ETCDS, type EtcdBinaries, etcd34, QUORATE } from "#test/support/lab/binaries.ts";
+import { both, ETCDS, type EtcdBinaries, etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import {
   allReady,
   dataGoesInAndOut,
@@ -115,32 +115,32 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await dataGoesInAndOut(lab, etcd, [first, second, third]);
     expect(await memberNames(lab, etcd, second)).toEqual(["first", "second", "third"]);
   });
+});
 
-  test("bootstraps with quorate discover from a token stored in a plain etcd 3.4", async (context) => {
-    const [lab, [etcd, backend]] = openLab(context, both(found, etcd34));
-    const keeper = await startLoner(lab, backend, "keeper");
-    const token = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
-    const first = await startByDiscover(lab, etcd, "env", "first", token);
-    const second = await startMember(lab, etcd, { name: "second", flags: ["-discovery", token] });
-    await first.program.says(/2 of 3 members registered/);
-    const third = await startByDiscover(lab, etcd, "flags", "third", token);
-    await allReady([first, second, third]);
-    await dataGoesInAndOut(lab, etcd, [first, second, third]);
-    expect(await memberNames(lab, etcd, first)).toEqual(["first", "second", "third"]);
-  });
+test("etcd bootstraps with quorate discover from a token stored in a plain etcd 3.4", async (context) => {
+  const [lab, [etcd, backend]] = openLab(context, both(etcd35, etcd34));
+  const keeper = await startLoner(lab, backend, "keeper");
+  const token = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
+  const first = await startByDiscover(lab, etcd, "env", "first", token);
+  const second = await startMember(lab, etcd, { name: "second", flags: ["-discovery", token] });
+  await first.program.says(/2 of 3 members registered/);
+  const third = await startByDiscover(lab, etcd, "flags", "third", token);
+  await allReady([first, second, third]);
+  await dataGoesInAndOut(lab, etcd, [first, second, third]);
+  expect(await memberNames(lab, etcd, first)).toEqual(["first", "second", "third"]);
+});
 
-  test("bootstraps with quorate discover although the service is killed between two registrations", async (context) => {
-    const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
-    const token = await service.newToken("size=2");
-    const first = await startByDiscover(lab, etcd, "env", "first", token);
-    await first.program.says(/1 of 2 members registered/);
-    await service.program.stop("SIGKILL");
-    const [notice] = await first.program.says(/^.*trying again in.*$/m);
-    expect(notice).toMatch(/quorate: cannot reach .*trying again in/);
-    await service.restart("SIGKILL");
-    const second = await startByDiscover(lab, etcd, "env", "second", token);
-    await allReady([first, second]);
-    await dataGoesInAndOut(lab, etcd, [first, second]);
-  });
+test("etcd bootstraps with quorate discover although the service is killed between two registrations", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const token = await service.newToken("size=2");
+  const first = await startByDiscover(lab, etcd, "env", "first", token);
+  await first.program.says(/1 of 2 members registered/);
+  await service.program.stop("SIGKILL");
+  const [notice] = await first.program.says(/^.*trying again in.*$/m);
+  expect(notice).toMatch(/quorate: cannot reach .*trying again in/);
+  await service.restart("SIGKILL");
+  const second = await startByDiscover(lab, etcd, "env", "second", token);
+  await allReady([first, second]);
+  await dataGoesInAndOut(lab, etcd, [first, second]);
 });

@@ -8,6 +8,7 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { type RunningService, startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 
 let folder = "";
 let serving: RunningService;
@@ -28,8 +29,7 @@ afterAll(async () => {
 const server = (): string => serving.httpAddresses[0] ?? "";
 
 async function newToken(size: number): Promise<string> {
-  const { stdout } = await quorate(["new", "--server", server(), "--size", String(size)]);
-  return stdout.trim();
+  return (await fetch(`${server()}/new?size=${size}`)).text();
 }
 
 function discover(
@@ -193,7 +193,7 @@ describe("discover reports bad usage", () => {
     [{ timeout: "1000h" }, "expected a duration from 0s to 500h"],
   ])("in one line for %j", async (changed, message) => {
     const flags = Object.entries({ ...good, ...changed }).map(([name, value]) => `--${name}=${value}`);
-    const { code, stdout, stderr } = await quorate(["discover", ...flags]);
+    const { code, stdout, stderr } = await runHere(["discover", ...flags]);
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toMatch(/^quorate: [^\n]+\n$/);
     expect(stderr).toContain(message);

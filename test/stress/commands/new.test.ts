@@ -2,6 +2,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
 import { type Outcome, quorate, serveHttp } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -137,7 +138,7 @@ describe("quorate new fails with one line", () => {
     [["--size", "0"], "expected a whole number from 1 to 1000"],
     [["--cert-file", "x.pem"], "--discovery-cert and --discovery-key must be set together"],
   ])("on the bad usage %j", async (args, message) => {
-    const { code, stderr } = await quorate(["new", ...args]);
+    const { code, stderr } = await runHere(["new", ...args]);
     expect(code).toBe(2);
     expect(stderr).toMatch(/^quorate: [^\n]+\n$/);
     expect(stderr).toContain(message);

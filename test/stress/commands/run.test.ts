@@ -4,10 +4,11 @@ import { describe, expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { VERSION } from "#lib/version.ts";
 import { QUORATE, quorate, ROOT, run } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 
 describe("the list of commands", () => {
   test.each(["help", "--help", "-help", "-h"])("is printed by %s", async (word) => {
-    const { code, stdout, stderr } = await quorate([word]);
+    const { code, stdout, stderr } = await runHere([word]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     for (const name of Object.keys(COMMANDS)) expect(stdout).toContain(`\n  ${name} `);
   });
@@ -20,7 +21,7 @@ describe("the list of commands", () => {
 });
 
 test.each(["version", "--version", "-version", "-v"])("%s prints the version", async (word) => {
-  expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
+  expect(await runHere([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
 });
 
 test.each(["--help", "new --help", "node --help=all", "docs"])(
@@ -38,7 +39,7 @@ test("a misspelt command gets a suggestion", async () => {
 test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
   "quorate rejects the unknown command %s",
   async (word) => {
-    expect(await quorate([word])).toMatchObject({
+    expect(await runHere([word])).toMatchObject({
       code: 2,
       stdout: "",
       stderr: `quorate: unknown command "${word}"; \`quorate --help\` lists the commands\n`,
@@ -54,21 +55,21 @@ test.each([
   "registry copy",
   "token list",
 ])("%s --help lists its flags, and an unknown flag is refused in one line", async (name) => {
-  const help = await quorate([...name.split(" "), "--help"]);
+  const help = await runHere([...name.split(" "), "--help"]);
   expect(help).toMatchObject({ code: 0, stderr: "" });
   expect(help.stdout).toMatch(new RegExp(`^quorate ${name}: .*\\n\\nUsage: quorate ${name} `));
   expect(help.stdout).toMatch(/\n {2}--\S+/);
   // A node refuses in etcd's words: node.test.ts.
   if (name === "node") return;
   const words = name.split(" ");
-  const unknown = await quorate([...words, "--no-such-flag"]);
+  const unknown = await runHere([...words, "--no-such-flag"]);
   expect(unknown).toMatchObject({ code: 2, stdout: "" });
   expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
   // It is asked about whatever stands there: test/tools/doctor/subject.test.ts.
   if (name === "doctor") return;
   // One is the file that it writes.
   if (name === "backup") words.push("copy.db");
-  const argument = await quorate([...words, "argument"]);
+  const argument = await runHere([...words, "argument"]);
   expect(argument.stderr).toBe('quorate: unexpected argument "argument"; flags begin with --\n');
   expect(argument.code).toBe(2);
 });
@@ -116,9 +117,9 @@ describe("a command that throws", () => {
 test.each([
   ["serve", "Usage: quorate serve "],
   ["pki peer", "Usage: quorate pki peer "],
-  ["ctl member add", "quorate ctl member add - "],
+  ["ctl member add", "Usage: quorate ctl member add "],
 ])("help %s prints that command's help", async (words, expected) => {
-  const { code, stdout } = await quorate(["help", ...words.split(" ")]);
+  const { code, stdout } = await runHere(["help", ...words.split(" ")]);
   expect(stdout).toContain(expected);
   expect(code).toBe(0);
 });

@@ -1,0 +1,21 @@
+/** Runs a command in the test's own process, which saves a start. Only for help and for errors that need no server. */
+import { vi } from "vitest";
+import { runCli } from "#cli/run.ts";
+import type { Outcome } from "./command.ts";
+
+/** Calls must not overlap, because each one captures the process's output. */
+export async function runHere(args: readonly string[]): Promise<Omit<Outcome, "signal">> {
+  const printed = { stdout: "", stderr: "" };
+  const spies = (["stdout", "stderr"] as const).map((name) =>
+    vi.spyOn(process[name], "write").mockImplementation((part) => {
+      printed[name] += String(part);
+      return true;
+    }),
+  );
+  try {
+    const code = await runCli(args);
+    return { code, ...printed };
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+  }
+}
