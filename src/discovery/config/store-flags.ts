@@ -29,9 +29,9 @@ export const STORE_ACCESS_FLAGS = {
   "store-cert": text("client certificate for etcd (PEM); reloaded when it changes", "", "FILE"),
   "store-key": text("private key for --store-cert (PEM)", "", "FILE"),
   "store-user": text("etcd user with readwrite permission on the prefix", "", "NAME"),
-  "store-password-file": text("file that contains the password of --store-user", "", "FILE"),
+  "store-password-file": text("file that contains the password for --store-user", "", "FILE"),
   "store-password": text(
-    "password of --store-user; use the variable, because other users can see flags",
+    "password for --store-user; use the variable, because other users can see flags",
     "",
     "PASSWORD",
   ),
