@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { afterEach, expect, test, vi } from "vitest";
 import { COMMANDS, runCli } from "#cli/run.ts";
 import { secretFrom } from "#client/signed/secret-from.ts";
-import { hideUrlSecrets } from "#lib/hide-secrets.ts";
+import { hideArguments, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
@@ -83,4 +83,11 @@ test("a --secret-file that is a pipe is read only once", () => {
     return found;
   };
   expect([read(secret), read("")]).toEqual([secret, secret]);
+});
+
+test("a command line in the log or in ps shows no password, in either form of a flag", () => {
+  const argv = ["--discovery-password", "a", "--user=root:b", "-password=c=d", "--name", "password"];
+  expect(hideArguments(argv).join(" ")).toBe(
+    "--discovery-password SECRET --user=SECRET -password=SECRET --name password",
+  );
 });

@@ -8,7 +8,7 @@ import { flushCompileCache } from "node:module";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -78,7 +78,7 @@ export const node: Command = {
     const logger = log.logger.named(CALLER);
     logRuntimeProblems(logger);
     logClockJumps(logger);
-    logger.info("Running: ", { args: ["quorate", "node", ...argv.map(hideSecrets)] });
+    logger.info("Running: ", { args: ["quorate", "node", ...hideArguments(argv)] });
     return runNode(config, log);
   },
 };

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pipedSecrets } from "#client/signed/secret-from.ts";
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
-import { hideSecrets } from "#lib/hide-secrets.ts";
+import { hideArguments } from "#lib/hide-secrets.ts";
 import type { Launch } from "./etcd-command.ts";
 
 /** Marks the side process, and holds a `Side` as JSON. Unlike a command line, other users cannot read it. */
@@ -15,8 +15,6 @@ const SIDE_VARIABLE = "_QUORATE_JOIN_SIDE";
 /** The side process is idle for years, so it needs no room for garbage. */
 const SIDE_NODE_FLAGS = ["--max-semi-space-size=1"];
 const SHELL = "/bin/sh";
-/** Matches the previous word, a space and a word with a password. */
-const LOGIN = /^--?(?:user|password) | --?(?:user|password)=/;
 const PARENT_POLL_MS = 250;
 /** A service manager gets this long to start the command again, before the side process does so itself. */
 const MANAGER_MS = 10_000;
@@ -59,7 +57,7 @@ export async function runEtcd(program: string, launch: Launch, task?: SideTask):
     ...SIDE_NODE_FLAGS,
     main,
     command,
-    ...argv.filter((word, at) => !LOGIN.test(`${argv[at - 1] ?? ""} ${word}`)).map(hideSecrets),
+    ...hideArguments(argv),
   ];
   const side: Side = { pid: process.pid, argv, piped: [...pipedSecrets] };
   const env = { ...process.env, [SIDE_VARIABLE]: JSON.stringify(side) };

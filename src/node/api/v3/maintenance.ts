@@ -32,7 +32,7 @@ const UNTRANSLATED: ReadonlyMap<unknown, RpcError> = new Map([
 
 /** Also registers the histograms of its durations. Responses have no header where etcd omits it. */
 export function addMaintenanceService(table: MethodTable, context: V3Context): void {
-  const { node, database, downgrades, leadership, authenticator, headers, quotaBytes, logger } = context;
+  const { node, database, downgrades, leadership, authenticator, headers, quotaBytes } = context;
   const metrics = new Metrics(context.registry, "etcd_");
   const histogram = (name: string, work: string, first: number, count: number): Histogram =>
     metrics.histogram(
@@ -88,9 +88,7 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
 
   table.unary(Maintenance.Defragment, async (_request, call) => {
     await requireRoot(call);
-    logger.info("starting defragment");
     await measured(durations.defragment, () => database.defragment());
-    logger.info("finished defragment");
     return { header: undefined };
   });
 
