@@ -12,7 +12,8 @@ import {
 } from "./message.ts";
 import { COMPACTED, type Storage, UNAVAILABLE } from "./storage.ts";
 
-export class MemoryStorage implements Storage {
+/** @template Missing Set by a subclass that builds its snapshots on request. */
+export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implements Storage {
   #hardState: HardState = EMPTY_HARD_STATE;
   #latest: Snapshot = { index: 0, term: 0, confState: EMPTY_CONF_STATE, data: NO_BYTES };
   /** Index and term of the entry before `log[0]`: the last one compacted, or the end of a snapshot. */
@@ -49,7 +50,7 @@ export class MemoryStorage implements Storage {
     return this.#log.slice(from, from + countWithin(this.#log, from, hi - this.#before - 1, maxBytes));
   }
 
-  snapshot(): Snapshot {
+  snapshot(): Snapshot | Missing {
     return this.#latest;
   }
 

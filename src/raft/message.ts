@@ -5,6 +5,7 @@
  * always has every field, with zero for absent ones. This single shape keeps the hot path fast.
  */
 import { assert } from "#lib/assert.ts";
+import { varintSize } from "#wire/proto/wire.ts";
 import type { ConfState } from "./conf.ts";
 
 /** A member's id: an unsigned 64-bit number. */
@@ -217,18 +218,11 @@ export function isLocalThread(id: NodeId): boolean {
   return id === APPEND_THREAD || id === APPLY_THREAD;
 }
 
-/** Length in bytes of an unsigned protobuf varint. */
-function varintLength(value: number): number {
-  let length = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) length += 1;
-  return length;
-}
-
 /** The encoded size of an entry in bytes (`raftpb.Entry.Size`), which the size limits use. */
 export function entrySize(entry: Entry): number {
   const data = entry.data.length;
-  const payload = data === 0 ? 0 : 1 + varintLength(data) + data;
-  return 2 + 1 + varintLength(entry.term) + 1 + varintLength(entry.index) + payload;
+  const payload = data === 0 ? 0 : 1 + varintSize(data) + data;
+  return 2 + 1 + varintSize(entry.term) + 1 + varintSize(entry.index) + payload;
 }
 
 export function entriesSize(entries: readonly Entry[]): number {

@@ -6,7 +6,7 @@
  */
 import { assert } from "#lib/assert.ts";
 import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
-import type { ConfState } from "./conf.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
 import {
   type Entry,
   EntryType,
@@ -218,20 +218,7 @@ function readSnapshot(reader: Reader): Snapshot {
 // 11 rejectHint, 12 context
 
 /** The empty snapshot that a message without one carries. */
-const NO_SNAPSHOT: Uint8Array = Uint8Array.of(
-  0x4a,
-  0x0a,
-  0x12,
-  0x08,
-  0x0a,
-  0x02,
-  0x28,
-  0x00,
-  0x10,
-  0x00,
-  0x18,
-  0x00,
-);
+const NO_SNAPSHOT = encodeSnapshot({ index: 0, term: 0, confState: EMPTY_CONF_STATE, data: NO_BYTES });
 
 /** Bytes that a message takes when it is encoded. */
 export function messageSize(m: Message): number {
@@ -239,7 +226,7 @@ export function messageSize(m: Message): number {
   size += 1 + varintSize(m.term) + 1 + varintSize(m.logTerm) + 1 + varintSize(m.index);
   for (const entry of m.entries) size += delimited(entrySize(entry));
   size += 1 + varintSize(m.commit);
-  size += m.snapshot === undefined ? NO_SNAPSHOT.length : delimited(snapshotSize(m.snapshot));
+  size += delimited(m.snapshot === undefined ? NO_SNAPSHOT.length : snapshotSize(m.snapshot));
   size += 2 + 1 + varintSize(m.rejectHint);
   return m.context.length === 0 ? size : size + delimited(m.context.length);
 }
@@ -264,7 +251,7 @@ export function writeMessage(writer: Writer, m: Message): void {
     writeEntry(writer, entry);
   }
   writer.uint(8, m.commit);
-  if (m.snapshot === undefined) writer.raw(NO_SNAPSHOT);
+  if (m.snapshot === undefined) writer.bytes(9, NO_SNAPSHOT);
   else {
     writer.head(9, snapshotSize(m.snapshot));
     writeSnapshot(writer, m.snapshot);

@@ -1,7 +1,6 @@
 /** The state of a member, for operators and metrics: a copy that later steps do not change. Pure. */
 import type { ConfState } from "./conf.ts";
 import type { HardState, NodeId } from "./message.ts";
-import type { ProgressState } from "./progress.ts";
 import type { Raft } from "./raft.ts";
 import type { SoftState } from "./ready.ts";
 
@@ -22,19 +21,13 @@ export interface Status {
 /** A member's replication progress (see `progress.ts`). */
 export interface MemberProgress {
   readonly id: NodeId;
-  readonly isLearner: boolean;
   readonly match: number;
-  readonly next: number;
-  readonly state: ProgressState;
-  readonly isPaused: boolean;
-  readonly recentActive: boolean;
-  readonly pendingSnapshot: number;
-  readonly inflightMessages: number;
-  /** The above in one line, as etcd's scripts show it. */
+  /** The whole progress in one line, as etcd's scripts show it. */
   readonly text: string;
 }
 
 export function statusOf(raft: Raft): Status {
+  const members = raft.role === "leader" ? raft.tracker.members : [];
   return {
     id: raft.id,
     hardState: raft.hardState(),
@@ -43,21 +36,6 @@ export function statusOf(raft: Raft): Status {
     lastIndex: raft.log.lastIndex(),
     transferee: raft.transferee,
     config: raft.tracker.config,
-    members: raft.role === "leader" ? membersOf(raft) : [],
+    members: members.map((member) => ({ id: member.id, match: member.match, text: member.describe() })),
   };
-}
-
-function membersOf(raft: Raft): readonly MemberProgress[] {
-  return raft.tracker.members.map((member) => ({
-    id: member.id,
-    isLearner: member.isLearner,
-    match: member.match,
-    next: member.next,
-    state: member.state,
-    isPaused: member.isPaused(),
-    recentActive: member.recentActive,
-    pendingSnapshot: member.pendingSnapshot,
-    inflightMessages: member.inflights.count,
-    text: member.describe(),
-  }));
 }

@@ -253,9 +253,9 @@ describe("status", () => {
       applied: 1,
       lastIndex: 1,
       members: [
-        { id: 1n, match: 1, state: "replicate", text: "StateReplicate match=1 next=2" },
-        { id: 2n, match: 1, next: 2, state: "replicate", isPaused: false, recentActive: true },
-        { id: 3n, match: 0, state: "probe", isPaused: true, recentActive: false },
+        { id: 1n, match: 1, text: "StateReplicate match=1 next=2" },
+        { id: 2n, match: 1, text: "StateReplicate match=1 next=2" },
+        { id: 3n, match: 0, text: "StateProbe match=0 next=1 paused inactive" },
       ],
     });
   });

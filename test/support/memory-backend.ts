@@ -36,10 +36,6 @@ export class MemoryBackend implements Backend {
     return this.#consistent.index;
   }
 
-  get consistentTerm(): number {
-    return this.#consistent.term;
-  }
-
   get changes(): number {
     return this.#changes;
   }
@@ -78,11 +74,11 @@ export class MemoryBackend implements Backend {
     if (gone.size > 0) this.#revisions = this.#revisions.filter((revision) => !gone.has(revision));
   }
 
-  *revisions(fromMain: number, toMain = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
+  *revisions(fromMain: number): Generator<StoredRevision> {
     let next: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       const found = this.#revisions[this.#search(next.main, next.sub)];
-      if (found === undefined || found.main >= toMain) return;
+      if (found === undefined) return;
       yield found;
       next = { main: found.main, sub: found.sub + 1 };
     }

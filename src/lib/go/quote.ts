@@ -1,5 +1,6 @@
 /** Quotes and unquotes text like Go's `%q` (`strconv.Quote`). Pure. */
 import { rawOfText, textOfRaw } from "../bytes/raw-text.ts";
+import { paddedHex } from "../padded-hex.ts";
 
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',
@@ -24,15 +25,13 @@ export function quoted(text: string): string {
     const code = character.codePointAt(0) ?? 0;
     const short = SHORT[character];
     if (short !== undefined) out += short;
-    else if (code >= 0xdc80 && code <= 0xdcff) out += `\\x${hex(code - 0xdc00, 2)}`;
+    else if (code >= 0xdc80 && code <= 0xdcff) out += `\\x${paddedHex(code - 0xdc00, 2)}`;
     else if (PRINTABLE.test(character)) out += character;
-    else if (code < 0x20 || code === 0x7f) out += `\\x${hex(code, 2)}`;
-    else out += code > 0xffff ? `\\U${hex(code, 8)}` : `\\u${hex(code, 4)}`;
+    else if (code < 0x20 || code === 0x7f) out += `\\x${paddedHex(code, 2)}`;
+    else out += code > 0xffff ? `\\U${paddedHex(code, 8)}` : `\\u${paddedHex(code, 4)}`;
   }
   return `"${out}"`;
 }
-
-const hex = (code: number, digits: number): string => code.toString(16).padStart(digits, "0");
 
 const LONG = new Map(Object.entries(SHORT).map(([character, escape]) => [escape, character]));
 const ESCAPES = /\\(?:x([\da-fA-F]{2})|([0-3][0-7]{2})|u([\da-fA-F]{4})|U([\da-fA-F]{8})|[abfnrtv"\\])/g;

@@ -9,7 +9,7 @@ import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { Code, errorOfRelease, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";
-import { compareVersions, formatVersion, parseVersion, type Version } from "../membership/version.ts";
+import { formatVersion, minorOf, parseVersion, type Version } from "../membership/version.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
@@ -84,12 +84,10 @@ export class Downgrades implements DowngradePort {
     if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
     await engine.linearize();
     const current = parseVersion(this.#clusterVersion());
-    const allowed = current && { ...current, minor: current.minor - 1 };
-    const minor = { ...target, patch: 0, preRelease: "", metadata: "" };
-    if (allowed === undefined || compareVersions(minor, allowed) !== 0)
+    if (current?.major !== target.major || current.minor !== target.minor + 1)
       throw RPC_ERRORS.invalidDowngradeTargetVersion;
     if (engine.replica.downgrade.isEnabled) throw RPC_ERRORS.downgradeInProcess;
-    return minor;
+    return minorOf(target);
   }
 
   async #enable(text: string): Promise<void> {

@@ -47,8 +47,9 @@ export class ReplicaView implements MemberStatus {
     return this.replica.cluster.version;
   }
 
+  /** The etcd release that this member presents to clients. */
   get serverVersion(): string {
-    return this.replica.serverVersion;
+    return this.replica.versions.forClients;
   }
 
   /** All members except this one. */

@@ -130,7 +130,7 @@ export class Cluster {
     return isNewLearner && learners >= learnersMax ? "tooManyLearners" : undefined;
   }
 
-  /** Does a committed change, or finds that it must not be done. */
+  /** Applies a committed change, unless `check` refuses it. */
   apply(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const reason = this.check(change, now);
     return reason === undefined ? this.applyChecked(change, now) : { type: "refused", reason };

@@ -1,5 +1,5 @@
 /**
- * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing and order), etcd
+ * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing), etcd
  * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
 import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
@@ -8,61 +8,39 @@ export interface Version {
   readonly major: number;
   readonly minor: number;
   readonly patch: number;
-  /** For example `rc.0`. May be empty. */
-  readonly preRelease: string;
-  /** The part after `+`. May be empty, and is ignored in comparisons. */
-  readonly metadata: string;
+  /** The pre-release and build metadata, such as `-rc.0+git`. May be empty. */
+  readonly suffix: string;
 }
 
-const IDENTIFIERS = /^[\w.-]+$/;
+const VERSION = /^(\d+)\.(\d+)\.(\d+)(?:-([\w.-]*))?(?:\+([\w.-]*))?$/;
 
 /** Parses `MAJOR.MINOR.PATCH[-PRE][+META]`. Returns undefined if go-semver would reject the text. */
 export function parseVersion(text: string): Version | undefined {
-  const [core = "", metadata = ""] = splitOnce(text, "+");
-  const [numbers, preRelease = ""] = splitOnce(core, "-");
-  const parts = /^(\d+)\.(\d+)\.(\d+)$/.exec(numbers ?? "");
+  const parts = VERSION.exec(text);
   if (parts === null) return undefined;
-  if ([preRelease, metadata].some((part) => part !== "" && !IDENTIFIERS.test(part))) return undefined;
-  const [major = 0, minor = 0, patch = 0] = parts.slice(1).map(Number);
+  const [major = 0, minor = 0, patch = 0] = parts.slice(1, 4).map(Number);
   if (![major, minor, patch].every(Number.isSafeInteger)) return undefined;
-  return { major, minor, patch, preRelease, metadata };
+  const [preRelease, metadata] = parts.slice(4);
+  return {
+    major,
+    minor,
+    patch,
+    suffix: (preRelease ? `-${preRelease}` : "") + (metadata ? `+${metadata}` : ""),
+  };
 }
 
-function splitOnce(text: string, separator: string): string[] {
-  const at = text.indexOf(separator);
-  return at === -1 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+export function formatVersion({ major, minor, patch, suffix }: Version): string {
+  return `${major}.${minor}.${patch}${suffix}`;
 }
 
-export function formatVersion({ major, minor, patch, preRelease, metadata }: Version): string {
-  const tail = `${preRelease === "" ? "" : `-${preRelease}`}${metadata === "" ? "" : `+${metadata}`}`;
-  return `${major}.${minor}.${patch}${tail}`;
-}
-
-/** A comparator for `sort`. A pre-release precedes its release. */
-export function compareVersions(a: Version, b: Version): number {
-  const difference = a.major - b.major || a.minor - b.minor || a.patch - b.patch;
-  if (difference !== 0 || a.preRelease === b.preRelease) return difference;
-  if (a.preRelease === "" || b.preRelease === "") return a.preRelease === "" ? 1 : -1;
-  return comparePreReleases(a.preRelease.split("."), b.preRelease.split("."));
-}
-
-/** Numbers compare by value and precede words. A prefix precedes the longer list (semver §11). */
-function comparePreReleases(a: readonly string[], b: readonly string[]): number {
-  for (const [at, x] of a.entries()) {
-    const y = b[at];
-    if (y === undefined) return 1;
-    if (x === y) continue;
-    const [isXNumber, isYNumber] = [/^\d+$/.test(x), /^\d+$/.test(y)];
-    if (isXNumber && isYNumber) return Number(x) - Number(y);
-    if (isXNumber !== isYNumber) return isXNumber ? -1 : 1;
-    return x < y ? -1 : 1;
-  }
-  return a.length - b.length;
+/** A comparator for `sort`. Members agree only on minor versions, so the rest is ignored. */
+export function compareMinors(a: Version, b: Version): number {
+  return a.major - b.major || a.minor - b.minor;
 }
 
 /** A cluster version has no patch level: `3.5.0`. */
-function minorOf({ major, minor }: Version): Version {
-  return { major, minor, patch: 0, preRelease: "", metadata: "" };
+export function minorOf({ major, minor }: Version): Version {
+  return { major, minor, patch: 0, suffix: "" };
 }
 
 /**
@@ -95,7 +73,7 @@ function lowestVersion(texts: readonly (string | undefined)[]): Version | undefi
   for (const text of texts) {
     const version = text === undefined ? undefined : parseVersion(text);
     if (version === undefined) return undefined;
-    if (lowest === undefined || compareVersions(version, lowest) < 0) lowest = version;
+    if (lowest === undefined || compareMinors(version, lowest) < 0) lowest = version;
   }
   return lowest;
 }
@@ -104,5 +82,5 @@ function lowestVersion(texts: readonly (string | undefined)[]): Version | undefi
 export function isBelowCluster(own: string, clusterVersion: string): boolean {
   const [member, cluster] = [parseVersion(own), parseVersion(clusterVersion)];
   if (member === undefined || cluster === undefined) return false;
-  return compareVersions(minorOf(member), cluster) < 0;
+  return compareMinors(member, cluster) < 0;
 }

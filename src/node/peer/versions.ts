@@ -1,15 +1,10 @@
 /** Checks the version headers of peer requests (etcd `rafthttp/util.go`). Pure. */
 import { must } from "#lib/assert.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
-import { parseVersion, type Version } from "../membership/version.ts";
+import { compareMinors, parseVersion, type Version } from "../membership/version.ts";
 
 /** The version assumed for members that send no version headers. */
 const OLDEST = "2.0.0";
-
-/** Compares major and minor versions only. */
-function compareMinors(a: Version, b: Version): number {
-  return a.major - b.major || a.minor - b.minor;
-}
 
 const known = (text: string): Version => must(parseVersion(text), () => `${text} is not a valid version`);
 const LOCAL = known(ETCD_VERSION);

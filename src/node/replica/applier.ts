@@ -3,7 +3,7 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
-import { RefusedError } from "#lib/errors.ts";
+import { orRefusal, RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { hex } from "#raft/describe.ts";
@@ -24,6 +24,7 @@ import { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { Outcome } from "./effects.ts";
 import type { LeaderTasks } from "./leader-tasks.ts";
+import { storeConfState, storeDowngrade, storeMember, storeRemoval, storeVersion } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
 import { V3Applier } from "./v3-applier.ts";
@@ -149,7 +150,7 @@ export class Applier {
       case "downgradeInfoSet": {
         const { enabled, ver } = command.request;
         this.#context.state.downgrade = { isEnabled: enabled, targetVersion: enabled ? ver : "" };
-        this.#v3.downgradeSet(this.#context.state.downgrade);
+        this.#v3.mirror(storeDowngrade, this.#context.state.downgrade);
         break;
       }
       default:
@@ -163,12 +164,12 @@ export class Applier {
     const own = cluster.applyRequest(request, now);
     if (own === undefined) return applyRequest(store, request, now);
     if (own.type === "version") {
-      this.#v3.versionSet(own.to);
+      this.#v3.mirror(storeVersion, own.to);
       if (storageVersion(own.from) !== storageVersion(own.to)) state.storageChangedAt = state.applied + 1;
       effects.add({ type: "clusterVersion", from: own.from, to: own.to });
       this.#versionChanged(own.to);
     } else if (own.type === "attributes") {
-      this.#v3.memberChanged(own.member);
+      this.#v3.mirror(storeMember, own.member);
     } else {
       settings.logger.warn(() => `skipped a write to ${request.path}: ${own.why}`);
     }
@@ -210,7 +211,7 @@ export class Applier {
     }
     try {
       state.confState = core.applyConfChange(change);
-      this.#v3.configured(state.confState);
+      this.#v3.mirror(storeConfState, state.confState);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       settings.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
@@ -220,29 +221,25 @@ export class Applier {
   }
 
   /** Returns undefined for an unreadable or joint change. etcd crashes on both. */
-  #readChange({ index, type, data }: Entry): ConfChangeV1 | undefined {
-    const { logger } = this.#context.settings;
-    try {
-      const change = confChangeIn({ type, term: 0, index, data });
-      if (change?.version === 1) return change;
-      logger.error(() => `skipped entry ${index}: it is a ConfChangeV2, which no member proposes`);
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error;
-      logger.error(() => `skipped entry ${index}: ${error.message}`);
-    }
+  #readChange(entry: Entry): ConfChangeV1 | undefined {
+    const change = orRefusal(() => confChangeIn(entry));
+    if (!(change instanceof RefusedError) && change?.version === 1) return change;
+    const why =
+      change instanceof RefusedError ? change.message : "it is a ConfChangeV2, which no member proposes";
+    this.#context.settings.logger.error(() => `skipped entry ${entry.index}: ${why}`);
     return undefined;
   }
 
   #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
     const { effects, settings } = this.#context;
     if (outcome.type === "removed") {
-      this.#v3.removed(outcome.id);
+      this.#v3.mirror(storeRemoval, outcome.id);
       if (outcome.id === settings.memberId) this.#leaveIfRemoved();
       else effects.add({ type: "removePeer", id: outcome.id });
       return;
     }
     const { id, peerUrls } = outcome.member;
-    this.#v3.memberChanged(outcome.member);
+    this.#v3.mirror(storeMember, outcome.member);
     if (id === settings.memberId) return;
     if (outcome.type === "added") effects.add({ type: "addPeer", id, peerUrls });
     else if (outcome.type === "updated") effects.add({ type: "updatePeer", id, peerUrls });

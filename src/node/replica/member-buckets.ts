@@ -6,6 +6,7 @@
 
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { goString } from "#lib/go/json.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
 import type { ConfState } from "#raft/conf.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -83,23 +84,27 @@ export function storeDowngrade(backend: Backend, { isEnabled, targetVersion }: D
 /** Treats an unreadable record as absent. */
 export function readDowngrade(backend: Backend): Downgrade {
   const bytes = backend.get("cluster", DOWNGRADE);
-  if (bytes === undefined) return NO_DOWNGRADE;
-  try {
-    const value = JSON.parse(utf8Decode(bytes)) as Readonly<Record<string, unknown>>;
-    const { enabled, "target-version": target } = value;
-    if (enabled !== true || typeof target !== "string") return NO_DOWNGRADE;
-    return { isEnabled: true, targetVersion: target };
-  } catch {
-    return NO_DOWNGRADE;
-  }
+  const { enabled, "target-version": target } = (bytes && parseJsonObject(utf8Decode(bytes))) ?? {};
+  return enabled === true && typeof target === "string"
+    ? { isEnabled: true, targetVersion: target }
+    : NO_DOWNGRADE;
 }
 
-/** Stores the configuration in Go's JSON encoding. */
 export function storeConfState(backend: Backend, state: ConfState): void {
-  const { voters, learners, votersOutgoing, learnersNext, autoLeave } = state;
+  backend.put("meta", CONF_STATE, utf8Encode(confStateJson(state)));
+}
+
+/** Encodes a configuration as Go's JSON encoder does. */
+export function confStateJson({
+  voters,
+  learners,
+  votersOutgoing,
+  learnersNext,
+  autoLeave,
+}: ConfState): string {
   const lists = { voters, learners, voters_outgoing: votersOutgoing, learners_next: learnersNext };
   const fields = Object.entries(lists)
     .filter(([, ids]) => ids.length > 0)
     .map(([name, ids]) => `"${name}":[${ids.join(",")}]`);
-  backend.put("meta", CONF_STATE, utf8Encode(`{${[...fields, `"auto_leave":${autoLeave}`].join(",")}}`));
+  return `{${[...fields, `"auto_leave":${autoLeave}`].join(",")}}`;
 }

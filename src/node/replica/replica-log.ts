@@ -6,15 +6,14 @@
  */
 import type { ConfState } from "#raft/conf.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
-import { type Entry, type HardState, NO_BYTES, type Snapshot } from "#raft/message.ts";
-import { type COMPACTED, type Storage, UNAVAILABLE } from "#raft/storage.ts";
+import { NO_BYTES, type Snapshot } from "#raft/message.ts";
+import { UNAVAILABLE } from "#raft/storage.ts";
 import type { StoredState } from "./replica-options.ts";
 
 /** An offered snapshot is dropped after this many ticks without a request for it. */
 const OFFER_TICKS = 20;
 
-export class ReplicaLog implements Storage {
-  readonly #memory = new MemoryStorage();
+export class ReplicaLog extends MemoryStorage<typeof UNAVAILABLE> {
   /** The snapshot for peers, once it has been requested and built. */
   #offered: Snapshot | undefined = undefined;
   #idleTicks = 0;
@@ -23,36 +22,13 @@ export class ReplicaLog implements Storage {
   #dropped: number[] = [];
 
   constructor({ snapshot, hardState, entries }: StoredState) {
+    super();
     if (snapshot !== undefined) this.replaceBy(snapshot);
-    this.#memory.setHardState(hardState);
-    this.#memory.append(entries);
+    this.setHardState(hardState);
+    this.append(entries);
   }
 
-  initialState(): { readonly hardState: HardState; readonly confState: ConfState } {
-    return this.#memory.initialState();
-  }
-
-  firstIndex(): number {
-    return this.#memory.firstIndex();
-  }
-
-  lastIndex(): number {
-    return this.#memory.lastIndex();
-  }
-
-  term(index: number): number | typeof COMPACTED | typeof UNAVAILABLE {
-    return this.#memory.term(index);
-  }
-
-  entries(
-    lo: number,
-    hi: number,
-    maxBytes: number,
-  ): readonly Entry[] | typeof COMPACTED | typeof UNAVAILABLE {
-    return this.#memory.entries(lo, hi, maxBytes);
-  }
-
-  snapshot(): Snapshot | typeof UNAVAILABLE {
+  override snapshot(): Snapshot | typeof UNAVAILABLE {
     const offered = this.#offered;
     this.#idleTicks = 0;
     if (offered !== undefined && offered.index + 1 >= this.firstIndex()) return offered;
@@ -98,20 +74,16 @@ export class ReplicaLog implements Storage {
     this.isSnapshotWanted = false;
   }
 
-  append(entries: readonly Entry[]): void {
-    this.#memory.append(entries);
-  }
-
   /** Replaces the whole log with a snapshot. */
   replaceBy(snapshot: Snapshot): void {
     this.withdraw();
     this.isSnapshotWanted = false;
     // The data is already in the tree.
-    this.#memory.applySnapshot({ ...snapshot, data: NO_BYTES });
+    this.applySnapshot({ ...snapshot, data: NO_BYTES });
   }
 
   /** Discards any entries up to `index`. */
-  compact(index: number): void {
-    if (index >= this.firstIndex()) this.#memory.compact(index);
+  override compact(index: number): void {
+    if (index >= this.firstIndex()) super.compact(index);
   }
 }

@@ -40,7 +40,7 @@ import { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaLog } from "./replica-log.ts";
 import type { Now, ReplicaOptions, ReplicaSettings } from "./replica-options.ts";
-import { ReplicatedState, snapshotProblem } from "./replicated-state.ts";
+import { clusterIn, ReplicatedState } from "./replicated-state.ts";
 import { RequestIds } from "./request-ids.ts";
 import { Requests, requestTimeoutMs } from "./requests.ts";
 import { SelfAnnouncement } from "./self-announcement.ts";
@@ -160,11 +160,6 @@ export class Replica {
     return this.#state.downgrade;
   }
 
-  /** The etcd release that this member presents to clients. */
-  get serverVersion(): string {
-    return this.versions.forClients;
-  }
-
   /** Index of the last entry applied to the tree. */
   get applied(): number {
     return this.#state.applied;
@@ -237,9 +232,9 @@ export class Replica {
       return;
     }
     // Validate a snapshot before it reaches the disk.
-    const problem = m.snapshot === undefined ? undefined : snapshotProblem(m.snapshot.data);
-    if (problem !== undefined) {
-      logger.error(() => `dropped a snapshot from ${hex(m.from)}: ${problem}`);
+    const cluster = m.snapshot && clusterIn(m.snapshot.data);
+    if (cluster instanceof RefusedError) {
+      logger.error(() => `dropped a snapshot from ${hex(m.from)}: ${cluster.message}`);
       return;
     }
     try {

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { orRefusal, type RefusedError } from "#lib/errors.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -66,15 +66,13 @@ export class ReplicatedState {
   }
 }
 
-/** Parses a snapshot's data in full. @returns Why it cannot be restored, or undefined if it can. */
-export function snapshotProblem(data: Uint8Array): string | undefined {
-  const store = new TreeStore();
-  try {
+/** Parses a snapshot's data in full. @returns Its membership, or the reason why it cannot be restored. */
+export function clusterIn(data: Uint8Array): Cluster | RefusedError {
+  return orRefusal(() => {
+    const store = new TreeStore();
+    const cluster = new Cluster(0n, store);
     store.recover(data);
-    new Cluster(0n, store).recover();
-    return undefined;
-  } catch (error) {
-    if (error instanceof RefusedError) return error.message;
-    throw error;
-  }
+    cluster.recover();
+    return cluster;
+  });
 }

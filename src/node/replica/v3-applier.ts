@@ -4,29 +4,18 @@
  * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
-import type { ConfState } from "#raft/conf.ts";
 import type { Entry } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Responses } from "#wire/proto/v3-requests.ts";
-import type { Member } from "../membership/member.ts";
-import { commandIn, type MembershipCommand, operationIn, type V3Command } from "../state/command.ts";
+import { commandIn, isMembership, type MembershipCommand, operationIn } from "../state/command.ts";
 import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 import type { Outcome } from "./effects.ts";
-import {
-  type Downgrade,
-  repairMembers,
-  storeConfState,
-  storeDowngrade,
-  storeMember,
-  storeRemoval,
-  storeVersion,
-  wasEverMember,
-} from "./member-buckets.ts";
+import { repairMembers, storeConfState, wasEverMember } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 export class V3Applier {
@@ -125,24 +114,9 @@ export class V3Applier {
     return this.#isNew ? (settings.learnersMax ?? 1) : 0;
   }
 
-  memberChanged(member: Member): void {
-    if (this.#isNew) storeMember(this.#backend, member);
-  }
-
-  removed(id: bigint): void {
-    if (this.#isNew) storeRemoval(this.#backend, id);
-  }
-
-  versionSet(version: string): void {
-    if (this.#isNew) storeVersion(this.#backend, version);
-  }
-
-  downgradeSet(downgrade: Downgrade): void {
-    if (this.#isNew) storeDowngrade(this.#backend, downgrade);
-  }
-
-  configured(confState: ConfState): void {
-    if (this.#isNew) storeConfState(this.#backend, confState);
+  /** Mirrors a change of the membership into the backend, unless that already contains the current entry. */
+  mirror<T>(store: (backend: Backend, value: T) => void, value: T): void {
+    if (this.#isNew) store(this.#backend, value);
   }
 
   #emitCompaction(before: number): void {
@@ -170,10 +144,5 @@ export class V3Applier {
     this.#heldBack.set(this.#context.requests.proposeV3("alarm", alarm), { ticket, outcome });
   }
 }
-
-const isMembership = (command: V3Command): command is MembershipCommand =>
-  command.kind === "clusterVersionSet" ||
-  command.kind === "clusterMemberAttrSet" ||
-  command.kind === "downgradeInfoSet";
 
 const DONE: V3Responses["clusterVersionSet"] = {};

@@ -45,6 +45,12 @@ export type MembershipCommand = Extract<V3Command, { kind: MembershipKind }>;
 /** A command for the v3 state machines. */
 export type StoreCommand = Exclude<V3Command, { kind: MembershipKind }>;
 
+/** Whether the command changes the membership, which the replica keeps, instead of the v3 state. */
+export function isMembership(command: V3Command): command is MembershipCommand {
+  const { kind } = command;
+  return kind === "clusterVersionSet" || kind === "clusterMemberAttrSet" || kind === "downgradeInfoSet";
+}
+
 /** etcd's names of the kinds in `/metrics`; it has none for `authStatus`. */
 const OPERATIONS = new Map<V3Kind | undefined, string>(
   KINDS.filter((kind) => kind !== "authStatus").map((kind) => [

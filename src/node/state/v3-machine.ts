@@ -20,13 +20,19 @@ import {
   type ResponseHeader,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Response } from "#wire/proto/v3-requests.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 import { Alarms } from "./alarms.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type Caller, NOBODY } from "./auth/caller.ts";
-import { commandIn, type MembershipCommand, type StoreCommand, type V3Command } from "./command.ts";
+import {
+  commandIn,
+  isMembership,
+  type MembershipCommand,
+  type StoreCommand,
+  type V3Command,
+} from "./command.ts";
 import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
@@ -121,13 +127,7 @@ export class V3Machine {
   apply(request: InternalRaftRequest, entry: AppliedEntry): V3Outcome {
     const command = commandIn(request);
     if (command === undefined) return UNKNOWN;
-    if (
-      command.kind === "clusterVersionSet" ||
-      command.kind === "clusterMemberAttrSet" ||
-      command.kind === "downgradeInfoSet"
-    ) {
-      return { type: "membership", command };
-    }
+    if (isMembership(command)) return { type: "membership", command };
     if (!entry.isServing && READS.has(command.kind)) return SKIPPED;
     try {
       return this.#applyCommand(command, request.header ?? NOBODY, entry);
@@ -171,7 +171,7 @@ export class V3Machine {
 
   /** Read permissions affect only the response, because the other members do not check them. */
   #applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
-    const refusal = isServing ? refusalOf(() => checkReads(this, caller, request)) : undefined;
+    const refusal = isServing ? rpcErrorOf(() => checkReads(this, caller, request)) : undefined;
     const done = this.kv.txn(request, isServing && refusal === undefined);
     if (refusal !== undefined) return { type: "refused", error: refusal };
     return "error" in done ? { type: "refused", error: done.error } : answered(done.response);
@@ -284,13 +284,3 @@ export class V3Machine {
 }
 
 const answered = (response: V3Response): V3Outcome => ({ type: "answered", response });
-
-function refusalOf(check: () => void): RpcError | undefined {
-  try {
-    check();
-    return undefined;
-  } catch (error) {
-    if (error instanceof RpcError) return error;
-    throw error;
-  }
-}

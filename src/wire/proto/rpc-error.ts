@@ -171,3 +171,14 @@ const SINCE_36: ReadonlyMap<RpcError, RpcError> = new Map(
 export function errorOfRelease(version: string, error: RpcError): RpcError {
   return (isAtLeast(version, "3.6") && SINCE_36.get(error)) || error;
 }
+
+/** Returns the RpcError that `check` throws, if any. Any other error passes through. */
+export function rpcErrorOf(check: () => void): RpcError | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (error instanceof RpcError) return error;
+    throw error;
+  }
+}

@@ -7,6 +7,7 @@ import { encodeMemberContext, encodePromoteContext } from "#node/membership/memb
 import type { Outcome } from "#node/replica/effects.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
+import { readConsistentIndex } from "#node/storage/backend/consistent-index.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -90,9 +91,8 @@ test("the consistent index advances with every applied entry, including v2 entri
   group.propose(leader, v2Put("/1/k", "v"));
   group.tick();
   for (const { replica } of group.nodes.values()) {
-    const { consistentIndex, consistentTerm } = replica.v3.backend;
-    expect(consistentIndex).toBe(replica.applied);
-    expect(consistentTerm).toBe(replica.term);
+    replica.v3.backend.commit();
+    expect(readConsistentIndex(replica.v3.backend)).toEqual({ index: replica.applied, term: replica.term });
   }
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  compareVersions,
+  compareMinors,
   decideVersion,
   formatVersion,
   isBelowCluster,
@@ -38,17 +38,15 @@ describe("a version", () => {
     expect(parseVersion(text)).toBeUndefined();
   });
 
-  // semver §11.
-  const order =
-    "1.0.0-alpha 1.0.0-alpha.1 1.0.0-alpha.beta 1.0.0-beta 1.0.0-beta.2 1.0.0-beta.11 1.0.0-rc.1 1.0.0 1.0.1 1.1.0 2.0.0";
-  test("is ordered by semver precedence", () => {
+  const order = "1.0.9 1.1.0-rc.1 1.2.0 1.10.0 2.0.0";
+  test("is ordered by its major and minor numbers alone", () => {
     const versions = order.split(" ").map(version);
     for (const [at, a] of versions.entries()) {
       for (const [other, b] of versions.entries()) {
-        expect(Math.sign(compareVersions(a, b))).toBe(Math.sign(at - other));
+        expect(Math.sign(compareMinors(a, b))).toBe(Math.sign(at - other));
       }
     }
-    expect(compareVersions(version("1.0.0+a"), version("1.0.0+b"))).toBe(0);
+    expect(compareMinors(version("1.0.0+a"), version("1.0.3-rc.1+b"))).toBe(0);
   });
 });
 

@@ -1,12 +1,11 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, orRefusal, RefusedError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import { Cluster } from "#node/membership/cluster.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { isBelowCluster } from "#node/membership/version.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { clusterIn } from "#node/replica/replicated-state.ts";
 import { walExists } from "#node/storage/wal/wal.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
@@ -64,29 +63,17 @@ export function checkEtcdData(
 }
 
 function versionOfSnapshot(folder: string, { data }: Snapshot): string | undefined {
-  const store = new TreeStore();
-  const cluster = new Cluster(0n, store);
-  try {
-    store.recover(data);
-    cluster.recover();
-  } catch (error) {
-    if (!(error instanceof RefusedError)) throw error;
-    throw new EnvironmentError("snap_open", `cannot use the newest snapshot in ${folder}: ${error.message}`, {
-      cause: error,
-    });
-  }
-  return cluster.version;
+  const cluster = clusterIn(data);
+  if (!(cluster instanceof RefusedError)) return cluster.version;
+  const message = `cannot use the newest snapshot in ${folder}: ${cluster.message}`;
+  throw new EnvironmentError("snap_open", message, { cause: cluster });
 }
 
 function versionSetBy({ type, data }: Entry): string | undefined {
   if (type !== EntryType.normal) return undefined;
-  try {
-    const payload = decodePayload(data);
-    if (payload.type === "v3") return payload.request.clusterVersionSet?.ver;
-    return payload.type === "v2" && payload.request.path === VERSION_KEY ? payload.request.val : undefined;
-  } catch (error) {
-    // The applier skips unreadable entries as well.
-    if (error instanceof RefusedError) return undefined;
-    throw error;
-  }
+  const payload = orRefusal(() => decodePayload(data));
+  // The applier skips unreadable entries as well.
+  if (payload instanceof RefusedError) return undefined;
+  if (payload.type === "v3") return payload.request.clusterVersionSet?.ver;
+  return payload.type === "v2" && payload.request.path === VERSION_KEY ? payload.request.val : undefined;
 }

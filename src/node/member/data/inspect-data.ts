@@ -5,11 +5,10 @@ import { filesEnding } from "#lib/files/files-ending.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import type { Member } from "#node/membership/member.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { decoded } from "#node/storage/wal/contents.ts";
-import { listSegments, readRecords } from "#node/storage/wal/log-reader.ts";
-import { RecordType } from "#node/storage/wal/record.ts";
+import { readMetadata } from "#node/storage/wal/contents.ts";
+import { listSegments } from "#node/storage/wal/log-reader.ts";
 import { validMarks, walExists } from "#node/storage/wal/wal.ts";
-import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
+import { type Metadata } from "#wire/proto/metadata.ts";
 import { type DataPaths, dataPaths } from "./data-paths.ts";
 import { hasMemberData } from "./has-member-data.ts";
 import { readDatabases } from "./read-databases.ts";
@@ -40,21 +39,16 @@ export function inspectData(config: Pick<NodeConfig, "dataDir" | "walDir">): Sto
   }
 }
 
-/** Reads the IDs at the head of the log, which may be in use. @throws EnvironmentError wal_corrupt */
+/** Reads the IDs at the head of the log, which may be in use or absent. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readIdentity({ wal }: DataPaths): Metadata | undefined {
-  const segments = listSegments(wal).slice(-1);
-  if (segments.length === 0) return undefined;
-  for (const record of readRecords(wal, segments))
-    if (record.type === RecordType.metadata) return decoded(record, decodeMetadata);
-  return undefined;
+  return listSegments(wal).length === 0 ? undefined : readMetadata(wal);
 }
 
 function readMember(paths: DataPaths): StoredData {
   const { snapshots, wal } = paths;
   const indexes = (ending: string): number[] =>
     filesEnding(ending, snapshots).map((path) => Number.parseInt(basename(path).split("-").at(-1) ?? "", 16));
-  const [marks, identity] = [validMarks(wal), readIdentity(paths)];
-  if (identity === undefined) throw new EnvironmentError("wal_mismatch", `the log in ${wal} names no member`);
+  const [marks, identity] = [validMarks(wal), readMetadata(wal)];
   const [database] = readDatabases(snapshots).toSorted((a, b) => b.consistentIndex - a.consistentIndex);
   const needed = Math.max(0, ...indexes(".snap").filter((each) => marks.some(({ index }) => index === each)));
   // A crash may have interrupted the installation of the leader's database.

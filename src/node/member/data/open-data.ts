@@ -1,7 +1,5 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
@@ -22,7 +20,7 @@ import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeMetrics } from "../node-metrics.ts";
 import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
-import { type DataPaths, dataPaths } from "./data-paths.ts";
+import { type DataPaths, dataPaths, makeDataFolder } from "./data-paths.ts";
 import { Databases } from "./databases.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
@@ -56,14 +54,7 @@ export interface OpenDataOptions {
 export async function openData(options: OpenDataOptions): Promise<MemberData> {
   const { config, logger, metrics } = options;
   const paths = dataPaths(config);
-  try {
-    makeDirectory(paths.member);
-  } catch (error) {
-    const text = messageOf(error);
-    throw new EnvironmentError("data_dir", `cannot create the data directory ${paths.member}: ${text}`, {
-      cause: error,
-    });
-  }
+  makeDataFolder(paths.member);
   const lock = lockDataDir(config.dataDir, paths.wal);
   const files = {
     folder: paths.snapshots,

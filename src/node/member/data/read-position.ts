@@ -1,14 +1,13 @@
 /** Reads how far a member's v3 database has come. The member may run, as long as it applies nothing. */
-import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { CONSISTENT_INDEX, consistentIndexIn } from "#node/storage/backend/consistent-index.ts";
+import { consistentIndexOf } from "#node/storage/backend/consistent-index.ts";
 import { generationPath, newestGeneration } from "#node/storage/backend/generations.ts";
 import { latestRevision } from "#node/storage/backend/restored-database.ts";
-import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
-import { FileContents, openFile } from "#node/storage/backend/sqlite-file.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/backend/revision-key.ts";
+import { type FileContents, readSqlite } from "#node/storage/backend/sqlite-file.ts";
+import { hasBboltData, readBbolt } from "#node/storage/bbolt/reader.ts";
 import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 
 export interface Position {
@@ -31,13 +30,13 @@ export function readPosition(
   const path = join(folder, "db");
   let newest = { index: 0, revision: 0, isBbolt: false };
   const offer = (database: Pick<FileContents, "get">, isBbolt: boolean, latest: () => number): void => {
-    const index = consistentIndexIn(database.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    const index = consistentIndexOf(database);
     if (index <= newest.index) return;
     const alarm = encodeAlarmMember({ memberId: BigInt(`0x${memberId}`), alarm: AlarmType.corrupt });
     if (database.get("alarm", alarm) !== undefined)
       throw new Error("the cluster has raised a CORRUPT alarm for it");
     // A compaction can remove the last revision, if that was a deletion.
-    const compacted = database.get("meta", bytesOfLatin1("scheduledCompactRev"));
+    const compacted = database.get("meta", bytesOfLatin1(SCHEDULED_COMPACTION));
     const revision = index === known?.index ? known.revision : latest();
     newest = {
       index,
@@ -47,22 +46,11 @@ export function readPosition(
   };
   try {
     const generation = newestGeneration(folder);
-    if (generation > 0) {
-      const database = openFile(generationPath(folder, generation), "read");
-      try {
-        const contents = new FileContents(database, generationPath(folder, generation));
-        offer(contents, false, () => contents.last()?.main ?? 0);
-      } finally {
-        database.close();
-      }
-    }
-    if (!existsSync(path) || statSync(path).size === 0) return newest;
-    const reader = BboltReader.open(path);
-    try {
-      offer(reader, true, () => latestRevision(reader));
-    } finally {
-      reader.close();
-    }
+    if (generation > 0)
+      readSqlite(generationPath(folder, generation), (file) =>
+        offer(file, false, () => file.last()?.main ?? 0),
+      );
+    if (hasBboltData(path)) readBbolt(path, (file) => offer(file, true, () => latestRevision(file)));
     return newest;
   } catch (cause) {
     throw new EnvironmentError(

@@ -1,12 +1,12 @@
 /** Creates the data directory of a new cluster's member from a database. Source: etcd `etcdutl/snapshot/v3_snapshot.go`. */
 import { dirname, join } from "node:path";
-import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
-import { makeDirectory } from "#lib/files/make-directory.ts";
+import { UsageError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Cluster } from "#node/membership/cluster.ts";
 import { type FoundedCluster, foundingEntries } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { confStateJson } from "#node/replica/member-buckets.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import {
   latestRevision,
@@ -17,10 +17,11 @@ import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
 import { createWal } from "#node/storage/wal/wal.ts";
-import { type ConfState, EMPTY_CONF_STATE } from "#raft/conf.ts";
+import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { makeDataFolder } from "./data-paths.ts";
 
 interface NewMember {
   /** A bbolt file. */
@@ -45,7 +46,7 @@ export async function restoreMember({
   clearsAlarms = false,
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
-  for (const folder of [snapshots, dirname(walDir)]) makeFolder(folder);
+  for (const folder of [snapshots, dirname(walDir)]) makeDataFolder(folder);
   const entries = foundingEntries(founded.members);
   const [first] = founded.members;
   const own = founded.members.find((member) => member.name === name);
@@ -56,10 +57,11 @@ export async function restoreMember({
   const data = membersAsTree(founded);
 
   const reader = BboltReader.open(path);
-  let latest: number;
+  let revision: number;
   try {
-    latest = latestRevision(reader);
+    const latest = latestRevision(reader);
     const bumpTo = bump?.(latest);
+    revision = bumpTo ?? latest;
     const members = founded.members.map((member) => ({
       key: Buffer.from(formatId(member.id)),
       value: encodeMemberContext(member),
@@ -72,7 +74,7 @@ export async function restoreMember({
       bumpTo,
       clearsAlarms,
     };
-    const { chunks } = layOutFile(restoredBuckets(reader, restoring), 1);
+    const { chunks } = layOutFile(restoredBuckets(reader, restoring));
     await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
   } finally {
     reader.close();
@@ -88,16 +90,7 @@ export async function restoreMember({
   } finally {
     await wal.close();
   }
-  return bump?.(latest) ?? latest;
-}
-
-function makeFolder(folder: string): void {
-  try {
-    makeDirectory(folder);
-  } catch (error) {
-    const why = messageOf(error);
-    throw new EnvironmentError("data_dir", `cannot create ${folder}: ${why}`, { cause: error });
-  }
+  return revision;
 }
 
 /** The v2 store of the new cluster: its members, and no keys. */
@@ -110,7 +103,3 @@ function membersAsTree(founded: FoundedCluster): Uint8Array {
   }
   return store.save();
 }
-
-/** Encodes a ConfState as Go's JSON encoder does. */
-const confStateJson = ({ voters, autoLeave }: ConfState): string =>
-  `{"voters":[${voters.join(",")}],"auto_leave":${autoLeave}}`;

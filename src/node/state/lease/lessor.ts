@@ -82,11 +82,11 @@ export class Lessor {
     return this.#leases.has(id);
   }
 
-  /** Counters since start-up or the last installed snapshot. `expired` counts the results of `takeExpired`. */
   get size(): number {
     return this.#leases.size;
   }
 
+  /** Counters since start-up or the last installed snapshot. `expired` counts the results of `takeExpired`. */
   get counts(): Readonly<Record<"granted" | "revoked" | "renewed" | "expired", number>> {
     return this.#counts;
   }

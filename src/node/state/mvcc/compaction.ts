@@ -8,11 +8,10 @@ import {
   decodeRevisionKey,
   encodeRevisionKey,
   FINISHED_COMPACTION,
+  SCHEDULED_COMPACTION,
 } from "#node/storage/backend/revision-key.ts";
 import { type DroppedRevisions, subOf } from "./key-history.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
-
-const SCHEDULED = "scheduledCompactRev";
 
 /** The number of key histories visited in one slice. */
 const SLICE_HISTORIES = 2000;
@@ -20,7 +19,7 @@ const SLICE_HISTORIES = 2000;
 export const SLICE_DELETES = 1000;
 
 /** Both readers return NEVER_COMPACTED if the backend has no such mark. */
-export const readScheduled = (backend: Backend): number => readMark(backend, SCHEDULED);
+export const readScheduled = (backend: Backend): number => readMark(backend, SCHEDULED_COMPACTION);
 export const readFinished = (backend: Backend): number => readMark(backend, FINISHED_COMPACTION);
 
 function readMark(backend: Backend, key: string): number {
@@ -59,7 +58,7 @@ export class Compaction {
 
   schedule(revision: number): void {
     this.#scheduled = revision;
-    this.#store.backend.put("meta", SCHEDULED, encodeRevisionKey(revision, 0, false));
+    this.#store.backend.put("meta", SCHEDULED_COMPACTION, encodeRevisionKey(revision, 0, false));
   }
 
   /**

@@ -25,11 +25,6 @@ export class KeyIndex {
   #chunk = 0;
   #at = 0;
 
-  /** The number of keys, including deleted ones that still have a history. */
-  get size(): number {
-    return this.#chunks.reduce((sum, { items }) => sum + items.length, 0);
-  }
-
   /** The number of keys that currently exist. */
   get live(): number {
     return this.#live;

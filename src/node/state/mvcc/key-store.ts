@@ -7,10 +7,9 @@ import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
-import { decodeKeyValue, encodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeKeyValue, encodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 
@@ -184,14 +183,7 @@ export class KeyStore {
     const { key } = history;
     const main = this.revision + 1;
     const sub = this.#changes;
-    const stored = encodeKeyValue({
-      key: bytesOfLatin1(key),
-      createRevision: 0,
-      modRevision: 0,
-      version: 0,
-      value: EMPTY_BYTES,
-      lease: 0n,
-    });
+    const stored = encodeKeyValue({ ...KEY_VALUE, key: bytesOfLatin1(key) });
     this.backend.putRevision(main, sub, true, stored);
     this.index.tombstone(history, main, sub);
     this.#changes += 1;

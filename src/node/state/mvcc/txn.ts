@@ -12,7 +12,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
 import { compareHolds } from "./compare.ts";
 import type { View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
@@ -109,13 +109,9 @@ function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: View):
 
 /** Returns the error of the first range that cannot be read. */
 function firstRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
-  try {
+  return rpcErrorOf(() => {
     for (const op of ops) checkRangeOp(store, op);
-  } catch (error) {
-    if (error instanceof RpcError) return error;
-    throw error;
-  }
-  return undefined;
+  });
 }
 
 /** @param meter Undefined skips all reads, because no client sees the response. */

@@ -1,5 +1,6 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
 import { must } from "#lib/assert.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
 import { EventType, newKeyValue, writeEvent } from "#wire/proto/gen/kv.ts";
 import { emptyWriter } from "#wire/proto/wire.ts";
 import type { KeyChange } from "./key-store.ts";
@@ -52,7 +53,7 @@ export class WatchBatch {
 
   /** All events, as the fields of a WatchResponse. */
   get fields(): Uint8Array {
-    this.#fields ??= joined(this);
+    this.#fields ??= concatBytes(this.events.map(({ field }) => field));
     return this.#fields;
   }
 
@@ -90,16 +91,4 @@ export function batchesOf(revision: number, events: readonly WatchEvent[]): read
   }
   if (events.length > 0) batches.push(new WatchBatch(revision, first === 0 ? events : events.slice(first)));
   return batches;
-}
-
-function joined({ events, bytes }: WatchBatch): Uint8Array {
-  const [first] = events;
-  if (first !== undefined && events.length === 1) return first.field;
-  const fields = new Uint8Array(bytes);
-  let at = 0;
-  for (const { field } of events) {
-    fields.set(field, at);
-    at += field.length;
-  }
-  return fields;
 }

@@ -26,7 +26,6 @@ export type StatName = (typeof STAT_NAMES)[number];
 export type Stats = Record<StatName, number>;
 
 export type Write = "set" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";
-export type Operation = "get" | Write;
 
 export interface OperationCount {
   readonly succeeded: number;
@@ -43,30 +42,20 @@ export interface StoreMetrics {
   readonly watchers: number;
 }
 
-const SUCCEEDED = {
-  get: "getsSuccess",
-  set: "setsSuccess",
-  delete: "deleteSuccess",
-  update: "updateSuccess",
-  create: "createSuccess",
-  compareAndSwap: "compareAndSwapSuccess",
-  compareAndDelete: "compareAndDeleteSuccess",
-} as const satisfies Record<Operation, StatName>;
-const FAILED = {
-  get: "getsFail",
-  set: "setsFail",
-  delete: "deleteFail",
-  update: "updateFail",
-  create: "createFail",
-  compareAndSwap: "compareAndSwapFail",
-  compareAndDelete: "compareAndDeleteFail",
-} as const satisfies Record<Operation, StatName>;
-
+/** Counts an operation both for the metrics and in the saved statistics. */
 class Count implements OperationCount {
   succeeded = 0;
   failed = 0;
+  readonly #success: StatName;
+  readonly #failure: StatName;
 
-  add(ok: boolean): void {
+  constructor(name: "gets" | "sets" | Exclude<Write, "set">) {
+    this.#success = `${name}Success`;
+    this.#failure = `${name}Fail`;
+  }
+
+  add(ok: boolean, stats: Stats): void {
+    stats[ok ? this.#success : this.#failure] += 1;
     if (ok) this.succeeded += 1;
     else this.failed += 1;
   }
@@ -75,32 +64,30 @@ class Count implements OperationCount {
 export class Statistics {
   /** Saved and recovered with the store. */
   readonly stats = emptyStats();
-  readonly #reads = { get: new Count(), getRecursive: new Count() };
+  readonly #reads = { get: new Count("gets"), getRecursive: new Count("gets") };
   readonly #writes = {
-    set: new Count(),
-    create: new Count(),
-    update: new Count(),
-    delete: new Count(),
-    compareAndSwap: new Count(),
-    compareAndDelete: new Count(),
+    set: new Count("sets"),
+    create: new Count("create"),
+    update: new Count("update"),
+    delete: new Count("delete"),
+    compareAndSwap: new Count("compareAndSwap"),
+    compareAndDelete: new Count("compareAndDelete"),
   };
   #expires = 0;
   #watchRequests = 0;
 
   read(recursive: boolean, ok: boolean): void {
-    this.stats[ok ? SUCCEEDED.get : FAILED.get] += 1;
-    (recursive ? this.#reads.getRecursive : this.#reads.get).add(ok);
+    (recursive ? this.#reads.getRecursive : this.#reads.get).add(ok, this.stats);
   }
 
   write(write: Write, ok: boolean): void {
-    this.stats[ok ? SUCCEEDED[write] : FAILED[write]] += 1;
-    this.#writes[write].add(ok);
+    this.#writes[write].add(ok, this.stats);
   }
 
   /** etcd counts a failed write below a file twice, the first time always as a set. */
   belowFile(write: Write): void {
     this.stats.setsFail += 1;
-    this.#writes[write].add(false);
+    this.#writes[write].failed += 1;
   }
 
   expired(): void {

@@ -51,9 +51,8 @@ export interface Backend {
   /**
    * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into 1 MiB
    * buffers: copy a value to keep it for long.
-   * @param toMain Exclusive; unbounded by default.
    */
-  revisions(fromMain: number, toMain?: number): Iterable<StoredRevision>;
+  revisions(fromMain: number): Iterable<StoredRevision>;
 
   /** @param key A non-empty latin1 string. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;
@@ -65,8 +64,6 @@ export interface Backend {
 
   /** The index of the last Raft entry applied to this backend, initially 0. */
   readonly consistentIndex: number;
-  /** The term of that entry, or 0 if unknown: etcd 3.4 does not store it. */
-  readonly consistentTerm: number;
   /** Call it after all writes of the entry. A transaction can end only here or in `commit`. */
   setConsistentIndex(index: number, term: number): void;
 

@@ -2,6 +2,8 @@
  * The last Raft entry applied to a backend. Like etcd, we store it as two items in the bucket `meta`. Pure.
  * Source: etcd `server/etcdserver/cindex/cindex.go`.
  */
+
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { Backend } from "./backend.ts";
 import { uint64Of } from "./revision-key.ts";
 
@@ -9,8 +11,7 @@ export const CONSISTENT_INDEX = "consistent_index";
 export const TERM = "term";
 
 /** Decodes either item. A missing item means 0. */
-export const consistentIndexIn = (item: Uint8Array | undefined): number =>
-  item?.length === 8 ? uint64Of(item) : 0;
+const consistentIndexIn = (item: Uint8Array | undefined): number => (item?.length === 8 ? uint64Of(item) : 0);
 
 export function readConsistentIndex(backend: Pick<Backend, "get">): {
   readonly index: number;
@@ -20,4 +21,11 @@ export function readConsistentIndex(backend: Pick<Backend, "get">): {
     index: consistentIndexIn(backend.get("meta", CONSISTENT_INDEX)),
     term: consistentIndexIn(backend.get("meta", TERM)),
   };
+}
+
+/** Reads the index from a stopped member's file, in either format. */
+export function consistentIndexOf(file: {
+  get(bucket: "meta", key: Uint8Array): Uint8Array | undefined;
+}): number {
+  return consistentIndexIn(file.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
 }

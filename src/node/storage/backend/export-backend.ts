@@ -1,12 +1,11 @@
 /** Exports the database of a stopped member in etcd's format. */
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { BboltReader } from "../bbolt/reader.ts";
+import { hasBboltData, readBbolt } from "../bbolt/reader.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";
-import { CONSISTENT_INDEX, consistentIndexIn } from "./consistent-index.ts";
+import { consistentIndexOf } from "./consistent-index.ts";
 import { generationPath, newestGeneration } from "./generations.ts";
 import { withHash } from "./snapshot-file.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
@@ -61,7 +60,7 @@ async function exportTo(
   try {
     db.exec("BEGIN");
     const contents = new FileContents(db, file);
-    const consistentIndex = consistentIndexIn(contents.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    const consistentIndex = consistentIndexOf(contents);
     refuseNewer(join(folder, "db"), consistentIndex);
     const { size, chunks } = bboltFileOf(contents);
     await writeFileDurably(path, MODE, transform(chunks()));
@@ -72,17 +71,10 @@ async function exportTo(
 }
 
 function refuseNewer(path: string, consistentIndex: number): void {
-  // etcd's tools leave an empty file when they look for a database.
-  if (!existsSync(path) || statSync(path).size === 0) return;
-  const reader = BboltReader.open(path);
-  try {
-    const index = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
-    if (index <= consistentIndex) return;
-    throw new RefusedError(
-      "newer_database",
-      `${path} is at entry ${index}, but quorate's database is at ${consistentIndex}: etcd has run here since; start quorate once to import its changes`,
-    );
-  } finally {
-    reader.close();
-  }
+  const index = hasBboltData(path) ? readBbolt(path, consistentIndexOf) : 0;
+  if (index <= consistentIndex) return;
+  throw new RefusedError(
+    "newer_database",
+    `${path} is at entry ${index}, but quorate's database is at ${consistentIndex}: etcd has run here since; start quorate once to import its changes`,
+  );
 }

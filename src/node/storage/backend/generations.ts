@@ -8,6 +8,7 @@
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import { paddedHex } from "#lib/padded-hex.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
 const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
@@ -15,7 +16,7 @@ const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
 const COMPANIONS = ["", "-wal", "-shm"] as const;
 
 export function generationPath(folder: string, generation: number): string {
-  return join(folder, `v3-${generation.toString(16).padStart(16, "0")}.sqlite`);
+  return join(folder, `v3-${paddedHex(generation)}.sqlite`);
 }
 
 /** Returns 0 if the folder has no database. */

@@ -11,11 +11,13 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { BboltReader } from "../bbolt/reader.ts";
-import { CONSISTENT_INDEX, consistentIndexIn } from "./consistent-index.ts";
+import { paddedHex } from "#lib/padded-hex.ts";
+import { type BboltDatabase } from "../bbolt/database.ts";
+import { readBbolt } from "../bbolt/reader.ts";
+import { consistentIndexOf } from "./consistent-index.ts";
 import { newestGeneration, promote, removeOlder } from "./generations.ts";
 import { importBbolt } from "./import-bbolt.ts";
-import { uint64Of } from "./revision-key.ts";
+import { FINISHED_COMPACTION, SCHEDULED_COMPACTION, uint64Of } from "./revision-key.ts";
 import { SqliteBackend, type SqliteBackendOptions } from "./sqlite-backend.ts";
 import { sqliteFailure } from "./sqlite-failure.ts";
 import { createFile } from "./sqlite-file.ts";
@@ -38,11 +40,11 @@ const IMPORTED = "db.imported-by-quorate";
 /** A marker file next to the folder. It distinguishes a lost database from one that never existed. */
 const MARK = "v3-database";
 
-const hex = (index: number): string => index.toString(16).padStart(16, "0");
 /** The database that came with the snapshot of an index (etcd `snap/db.go`). */
-const receivedPath = (folder: string, index: number): string => join(folder, `${hex(index)}.snap.db`);
+const receivedPath = (folder: string, index: number): string => join(folder, `${paddedHex(index)}.snap.db`);
 /** The received database, converted to our format. */
-const preparedPath = (folder: string, index: number): string => join(folder, `${hex(index)}.snap.sqlite`);
+const preparedPath = (folder: string, index: number): string =>
+  join(folder, `${paddedHex(index)}.snap.sqlite`);
 const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
 
 /**
@@ -272,13 +274,11 @@ async function readLocal<T>(path: string, work: () => T | Promise<T>): Promise<T
 
 /** @throws RefusedError bbolt_damaged */
 export function inspectBbolt(path: string): FoundDatabase {
-  const reader = BboltReader.open(path);
-  try {
-    const consistentIndex = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
-    return { path, consistentIndex, isUnused: isUntouched(reader) };
-  } finally {
-    reader.close();
-  }
+  return readBbolt(path, (file) => ({
+    path,
+    consistentIndex: consistentIndexOf(file),
+    isUnused: isUntouched(file),
+  }));
 }
 
 /** Renames etcd's database without overwriting an earlier one. */
@@ -291,7 +291,7 @@ async function putAside(folder: string): Promise<string> {
 }
 
 /** Whether the cluster's v3 API has never been used. */
-function isUntouched(reader: BboltReader): boolean {
+function isUntouched(reader: BboltDatabase): boolean {
   for (const bucket of USED_BUCKETS) for (const _ of reader.items(bucket)) return false;
   if (COMPACTIONS.some((key) => reader.get("meta", bytesOfLatin1(key)) !== undefined)) return false;
   const authRevision = reader.get("auth", bytesOfLatin1("authRevision"));
@@ -300,7 +300,7 @@ function isUntouched(reader: BboltReader): boolean {
 
 const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as const;
 /** These items remain after all keys are deleted and compacted, and revisions must not restart then. */
-const COMPACTIONS = ["scheduledCompactRev", "finishedCompactRev"] as const;
+const COMPACTIONS = [SCHEDULED_COMPACTION, FINISHED_COMPACTION];
 const FIRST_AUTH_REVISION = 1;
 
 const markPath = (folder: string): string => join(dirname(folder), MARK);

@@ -11,7 +11,7 @@ import type { BboltDatabase } from "../bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "../bbolt/writer.ts";
 import { BUCKETS } from "./backend.ts";
 import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
-import { decodeRevisionKey, encodeRevisionKey, uint64Bytes } from "./revision-key.ts";
+import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION, uint64Bytes } from "./revision-key.ts";
 
 export interface RestoreOptions {
   /** The index of the last bootstrap entry in the new log. */
@@ -52,7 +52,7 @@ function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: Restore
   meta.set(CONSISTENT_INDEX, uint64Bytes(index));
   meta.set(TERM, uint64Bytes(term));
   meta.set("confState", utf8Encode(confState));
-  if (bumpTo !== undefined) meta.set("scheduledCompactRev", encodeRevisionKey(bumpTo, 0, false));
+  if (bumpTo !== undefined) meta.set(SCHEDULED_COMPACTION, encodeRevisionKey(bumpTo, 0, false));
   return [...meta].map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
 }
 

@@ -65,5 +65,6 @@ function readNumber(bytes: Uint8Array, at: number): number {
 const malformed = (key: Uint8Array): RefusedError =>
   new RefusedError("revision_key", `invalid revision key ${[...key.subarray(0, 32)].join(" ")}`);
 
-/** The item in the bucket `meta` whose value is the revision key of the last completed compaction. */
+/** The items in the bucket `meta` whose values are the revision keys of the last requested and completed compactions. */
+export const SCHEDULED_COMPACTION = "scheduledCompactRev";
 export const FINISHED_COMPACTION = "finishedCompactRev";

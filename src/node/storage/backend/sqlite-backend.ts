@@ -145,10 +145,6 @@ export class SqliteBackend implements Backend {
     return this.#consistent.index;
   }
 
-  get consistentTerm(): number {
-    return this.#consistent.term;
-  }
-
   get changes(): number {
     return this.#changes;
   }
@@ -195,7 +191,7 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  *revisions(fromMain: number, toMain = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
+  *revisions(fromMain: number): Generator<StoredRevision> {
     let from: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       // The file has the older revisions, and the cache has all that the file lacks.
@@ -203,10 +199,7 @@ export class SqliteBackend implements Backend {
       const slice = inFile.length > 0 ? inFile : this.#recent.slice(from, SLICE_PUTS);
       const last = slice.at(-1);
       if (last === undefined) return;
-      for (const revision of slice) {
-        if (revision.main >= toMain) return;
-        if (!this.#isDeleted(revision.main, revision.sub)) yield revision;
-      }
+      for (const revision of slice) if (!this.#isDeleted(revision.main, revision.sub)) yield revision;
       from = { main: last.main, sub: last.sub + 1 };
     }
   }

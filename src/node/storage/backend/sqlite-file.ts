@@ -253,6 +253,16 @@ export class FileContents implements Contents {
   }
 }
 
+/** Opens the file for the duration of `read`, which must be synchronous. @throws as `openFile`. */
+export function readSqlite<T>(path: string, read: (contents: FileContents) => T): T {
+  const db = openFile(path, "read");
+  try {
+    return read(new FileContents(db, path));
+  } finally {
+    db.close();
+  }
+}
+
 /** Returns how many of the rows fit into one slice, at least one. */
 function rowsWithin(sizes: readonly RevisionSize[]): number {
   let bytes = 0;

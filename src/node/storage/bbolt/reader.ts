@@ -1,5 +1,5 @@
 /** Reads a bbolt file from disk. */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { BboltDatabase } from "./database.ts";
 
 /** A read that continues the previous one fetches this much, which saves a system call and an allocation for each page. */
@@ -27,6 +27,21 @@ export class BboltReader extends BboltDatabase {
   close(): void {
     closeSync(this.#fd);
   }
+}
+
+/** Opens the file for the duration of `read`, which must be synchronous. @throws as `BboltReader.open`. */
+export function readBbolt<T>(path: string, read: (database: BboltDatabase) => T): T {
+  const reader = BboltReader.open(path);
+  try {
+    return read(reader);
+  } finally {
+    reader.close();
+  }
+}
+
+/** False for an empty file. etcd leaves one if it is killed right after its start, and its tools when they look for one. */
+export function hasBboltData(path: string): boolean {
+  return existsSync(path) && statSync(path).size > 0;
 }
 
 function readingAhead(fd: number): (at: number, length: number) => Uint8Array {

@@ -9,6 +9,7 @@ import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { paddedHex } from "#lib/padded-hex.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 
@@ -39,7 +40,6 @@ export interface SnapshotMetrics {
 }
 
 const secondsSince = (start: number): number => (performance.now() - start) / 1000;
-const hex = (value: number): string => value.toString(16).padStart(16, "0");
 
 export class SnapshotFolder {
   readonly #directory: string;
@@ -76,7 +76,7 @@ export class SnapshotFolder {
    * @throws EnvironmentError snap_write
    */
   async save(snapshot: Snapshot): Promise<void> {
-    const name = `${hex(snapshot.term)}-${hex(snapshot.index)}${SNAPSHOT_SUFFIX}`;
+    const name = `${paddedHex(snapshot.term)}-${paddedHex(snapshot.index)}${SNAPSHOT_SUFFIX}`;
     const start = performance.now();
     const content = encodeSnapFile(snapshot);
     this.#metrics?.snapshotMarshalled(secondsSince(start));
@@ -148,7 +148,7 @@ export class SnapshotFolder {
   }
 
   #received(index: number): string {
-    return join(this.#directory, `${hex(index)}${DATABASE_SUFFIX}`);
+    return join(this.#directory, `${paddedHex(index)}${DATABASE_SUFFIX}`);
   }
 
   /** Oldest first, because the names are fixed-width numbers. */

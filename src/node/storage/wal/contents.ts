@@ -1,8 +1,9 @@
 /** Reads the contents of the log after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
 import { RefusedError } from "#lib/errors.ts";
-import { EMPTY_HARD_STATE, type Entry, type HardState, NO_BYTES } from "#raft/message.ts";
+import { EMPTY_HARD_STATE, type Entry, type HardState } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
+import { Slab } from "#wire/proto/slab.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";
@@ -19,6 +20,7 @@ export interface ReadLog {
 /** Reads everything after `start`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readContents(directory: string, start: WalStart): ReadLog {
   const records = readRecords(directory, selectSegments(directory, start.index));
+  // Entries are copied out of the reader's window. They are released in order, so sharing buffers pins little memory.
   const slab = new Slab();
   const entries: Entry[] = [];
   let metadata: Metadata | undefined;
@@ -36,7 +38,7 @@ export function readContents(directory: string, start: WalStart): ReadLog {
         const entry = decoded(record, decodeEntry);
         // Terms never decrease along a log, so an entry of an earlier term was superseded by a leader's snapshot.
         if (entry.index > start.index && entry.term >= start.term)
-          put(entries, start.index, slab.keep(entry), record);
+          put(entries, start.index, { ...entry, data: slab.copy(entry.data) }, record);
         break;
       }
       case RecordType.state:
@@ -139,30 +141,6 @@ export function readMarks(directory: string): SnapshotMark[] {
     else if (record.type === RecordType.state) state = nextState(state, record);
   }
   return marks.filter(({ index }) => index <= state.commit);
-}
-
-/**
- * Copies entry data out of the reader's window. Entries share buffers, because a buffer for each would cost more memory
- * than the data. Entries are released in order, so sharing pins little memory.
- */
-class Slab {
-  static readonly #bytesMax = 256 * 1024;
-  #slab: Uint8Array = NO_BYTES;
-  #used = 0;
-
-  keep(entry: Entry): Entry {
-    const { length } = entry.data;
-    if (length === 0) return entry;
-    if (this.#used + length > this.#slab.length) {
-      // Slabs start small, so that a short log allocates little.
-      this.#slab = new Uint8Array(Math.max(length, Math.min(Slab.#bytesMax, 8 * this.#slab.length)));
-      this.#used = 0;
-    }
-    const data = this.#slab.subarray(this.#used, this.#used + length);
-    data.set(entry.data);
-    this.#used += length;
-    return { ...entry, data };
-  }
 }
 
 /** Reads the member's and the cluster's ID, also while the log is in use. @throws EnvironmentError wal_corrupt, wal_mismatch */

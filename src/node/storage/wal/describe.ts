@@ -2,11 +2,13 @@
 
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { paddedHex } from "#lib/padded-hex.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { decodeMetadata } from "#wire/proto/metadata.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import type { Request } from "#wire/proto/request.ts";
@@ -21,18 +23,16 @@ export interface DescribedEntry {
   readonly text: string;
 }
 
-const hex = (id: bigint): string => id.toString(16);
-
 /** @throws RefusedError if the record is malformed. */
 export function describeRecord({ type, crc, data }: WalRecord): string {
   switch (type) {
     case RecordType.metadata: {
       const { nodeId, clusterId } = decodeMetadata(data);
-      return `metadata  member=${hex(nodeId)} cluster=${hex(clusterId)}`;
+      return `metadata  member=${formatId(nodeId)} cluster=${formatId(clusterId)}`;
     }
     case RecordType.state: {
       const { term, vote, commit } = decodeHardState(data);
-      return `state     term=${term} vote=${hex(vote)} commit=${commit}`;
+      return `state     term=${term} vote=${formatId(vote)} commit=${commit}`;
     }
     case RecordType.snapshot: {
       const { term, index, confState } = decodeMark(data);
@@ -40,7 +40,7 @@ export function describeRecord({ type, crc, data }: WalRecord): string {
       return `snapshot  term=${term} index=${index}${members}`;
     }
     case RecordType.crc:
-      return `crc       ${crc.toString(16).padStart(8, "0")}`;
+      return `crc       ${paddedHex(crc, 8)}`;
     case RecordType.entry:
       return describeEntry(decodeEntry(data), Number.POSITIVE_INFINITY).text;
     default:
@@ -69,7 +69,10 @@ function describeData(entry: Entry, valueChars: number): { readonly kind: EntryK
       case "v2":
         return { kind: "v2", text: describeRequest(payload.request, valueChars) };
       case "v3":
-        return { kind: "v3", text: `${payload.name} id=${hex(payload.id)} (${entry.data.length} bytes)` };
+        return {
+          kind: "v3",
+          text: `${payload.name} id=${formatId(payload.id)} (${entry.data.length} bytes)`,
+        };
       default:
         return payload satisfies never;
     }
@@ -88,7 +91,7 @@ const CHANGES = {
 
 function describeChange(change: ConfChange): string {
   const changes = change.version === 1 ? [change] : change.changes;
-  const what = changes.map(({ type, nodeId }) => `${CHANGES[type]} ${hex(nodeId)}`).join(", ");
+  const what = changes.map(({ type, nodeId }) => `${CHANGES[type]} ${formatId(nodeId)}`).join(", ");
   const how = change.version === 1 ? "" : ` (${change.transition})`;
   const context = change.context.length === 0 ? "" : ` ${printable(utf8Decode(change.context))}`;
   return `${what === "" ? "leave joint configuration" : what}${how}${context}`;
@@ -109,7 +112,7 @@ function describeRequest(request: Request, valueChars: number): string {
   if (refresh === true) text += " refresh";
   if (expiration !== 0n) text += ` expiration=${instant(expiration)}`;
   if (time !== 0n) text += ` time=${instant(time)}`;
-  return `${text} id=${hex(id)}`;
+  return `${text} id=${formatId(id)}`;
 }
 
 /** Formats a Unix time in seconds, with nine decimal places. */

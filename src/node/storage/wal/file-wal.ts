@@ -68,12 +68,9 @@ interface Piece {
 }
 
 export class FileWal implements Wal {
-  readonly #directory: string;
+  readonly #options: WalOptions;
   readonly #logger: Logger;
   readonly #segmentBytes: number;
-  readonly #unsafeNoFsync: boolean;
-  readonly #onSync: ((seconds: number) => void) | undefined;
-  readonly #onWrite: ((bytes: number, seconds: number) => void) | undefined;
   readonly #encoder: RecordEncoder;
   readonly #metadata: Uint8Array;
   /** The index of the last appended entry. The next segment is named after its successor. */
@@ -97,12 +94,9 @@ export class FileWal implements Wal {
   #failure: EnvironmentError | undefined;
 
   constructor(options: WalOptions, tail: WalTail) {
-    this.#directory = options.directory;
+    this.#options = options;
     this.#logger = options.logger.named("node/storage/wal/file-wal");
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-    this.#unsafeNoFsync = options.unsafeNoFsync ?? false;
-    this.#onSync = options.onSync;
-    this.#onWrite = options.onWrite;
     this.#encoder = tail.encoder;
     this.#metadata = tail.metadata;
     this.#hardState = tail.hardState;
@@ -139,7 +133,7 @@ export class FileWal implements Wal {
     while (this.#segments.length > keep && this.#released > 0) {
       const [oldest] = this.#segments;
       assert(oldest !== undefined, () => "the released segment is missing");
-      const path = join(this.#directory, formatSegmentName(oldest));
+      const path = join(this.#options.directory, formatSegmentName(oldest));
       this.#segments.shift();
       this.#released -= 1;
       try {
@@ -157,7 +151,7 @@ export class FileWal implements Wal {
     clearTimeout(this.#flushTimer);
     const isHealthy = this.#failure === undefined;
     const last = isHealthy ? this.#flushed() : this.#flushing;
-    this.#failure ??= new EnvironmentError("wal_write", `the log in ${this.#directory} is closed`);
+    this.#failure ??= new EnvironmentError("wal_write", `the log in ${this.#options.directory} is closed`);
     try {
       await last;
     } finally {
@@ -230,9 +224,9 @@ export class FileWal implements Wal {
         } else await this.#write(bytes, pieces);
         const now = performance.now();
         this.#loneWrites.end(startedAt, now);
-        this.#onWrite?.(bytes.length, (now - startedAt) / 1000);
+        this.#options.onWrite?.(bytes.length, (now - startedAt) / 1000);
       } catch (error) {
-        this.#fail(writeFailed(this.#directory, error), waiting);
+        this.#fail(writeFailed(this.#options.directory, error), waiting);
         break;
       }
       for (const { resolve } of waiting) resolve();
@@ -262,15 +256,15 @@ export class FileWal implements Wal {
   async #begin(name: SegmentName, bytes: Uint8Array): Promise<void> {
     await this.#file.truncate();
     await this.#timed(this.#file.sync());
-    const temporary = join(this.#directory, `${name.sequence % 2}.tmp`);
-    const next = await SegmentFile.create(temporary, this.#segmentBytes, !this.#unsafeNoFsync);
+    const temporary = join(this.#options.directory, `${name.sequence % 2}.tmp`);
+    const next = await SegmentFile.create(temporary, this.#segmentBytes, !this.#options.unsafeNoFsync);
     const old = this.#file;
     this.#file = next;
     await old.close();
     await this.#timed(next.write(bytes));
-    const path = join(this.#directory, formatSegmentName(name));
+    const path = join(this.#options.directory, formatSegmentName(name));
     await rename(temporary, path);
-    if (!this.#unsafeNoFsync) await syncDirectory(this.#directory);
+    if (!this.#options.unsafeNoFsync) await syncDirectory(this.#options.directory);
     this.#logger.info("created a new WAL segment", { path });
   }
 
@@ -281,9 +275,9 @@ export class FileWal implements Wal {
   }
 
   #synced(startedAt: number): void {
-    if (this.#unsafeNoFsync) return;
+    if (this.#options.unsafeNoFsync) return;
     const seconds = (performance.now() - startedAt) / 1000;
-    this.#onSync?.(seconds);
+    this.#options.onSync?.(seconds);
     if (seconds > SLOW_SYNC_SECONDS)
       this.#logger.warn("slow fdatasync", {
         took: `${seconds.toFixed(3)}s`,

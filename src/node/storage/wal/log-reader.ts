@@ -6,6 +6,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
 import { codeOf, RefusedError } from "#lib/errors.ts";
+import { paddedHex } from "#lib/padded-hex.ts";
 import { decodeRecord, RecordType, type WalRecord } from "./record.ts";
 import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";
@@ -112,7 +113,5 @@ function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord |
   // A segment's first record carries the running checksum. A reader that starts there has none to compare.
   const expected = record.type === RecordType.crc ? crc : crc32c(record.data, crc);
   if (record.crc === expected || (record.type === RecordType.crc && crc === 0)) return record;
-  return problem(`the checksum is ${hex(record.crc)} and should be ${hex(expected)}`);
+  return problem(`the checksum is ${paddedHex(record.crc, 8)} and should be ${paddedHex(expected, 8)}`);
 }
-
-const hex = (crc: number): string => crc.toString(16).padStart(8, "0");

@@ -1,5 +1,7 @@
 /** Segment names: `%016x-%016x.wal`, with the sequence number and the first index the segment may hold. Pure. */
 
+import { paddedHex } from "#lib/padded-hex.ts";
+
 export interface SegmentName {
   /** Counts the segments of a log from 0, without gaps. */
   readonly sequence: number;
@@ -10,10 +12,8 @@ export interface SegmentName {
 const PATTERN = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
 
 export function formatSegmentName({ sequence, index }: SegmentName): string {
-  return `${hex(sequence)}-${hex(index)}.wal`;
+  return `${paddedHex(sequence)}-${paddedHex(index)}.wal`;
 }
-
-const hex = (value: number): string => value.toString(16).padStart(16, "0");
 
 /** Returns undefined for other files, such as `0.tmp` and `*.broken`. */
 export function parseSegmentName(name: string): SegmentName | undefined {

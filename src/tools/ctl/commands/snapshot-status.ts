@@ -2,7 +2,7 @@
 
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { type BboltStatus, bboltStatus } from "#node/storage/backend/bbolt-status.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { readBbolt } from "#node/storage/bbolt/reader.ts";
 import { command } from "../command.ts";
 import { singleArgument } from "../exit.ts";
 import { field } from "../printers/fields.ts";
@@ -34,11 +34,6 @@ export const snapshotStatus = command({
   Only 'snapshot restore' verifies the trailing checksum.`,
   run(session, args) {
     const path = singleArgument(args, "snapshot status requires exactly one argument");
-    const reader = BboltReader.open(path);
-    try {
-      session.print(STATUS, bboltStatus(reader));
-    } finally {
-      reader.close();
-    }
+    session.print(STATUS, readBbolt(path, bboltStatus));
   },
 });

@@ -66,7 +66,7 @@ test("the key index stays sorted and counts correctly under random puts and dele
         };
         check();
         compactAll(index, main + 1, 100);
-        expect(index.size).toBe(live.size);
+        expect(index.countKnown("", undefined)).toBe(live.size);
         check();
         expect(compactAll(index, main + 1, 100)).toBe(0);
       },

@@ -11,6 +11,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { readConsistentIndex } from "#node/storage/backend/consistent-index.ts";
 import { installReceived, openBackend, prepareReceived } from "#node/storage/backend/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
 import { fill, snapFolder, writeBbolt } from "./support/files.ts";
@@ -49,7 +50,7 @@ describe("a member's own database", () => {
     expect(files(folder)).toEqual([FIRST]);
     const backend = await open(folder, { isNew: false, snapshotIndex: 12 });
     expect(state(backend)).toEqual([8, 12]);
-    expect(backend.consistentTerm).toBe(3);
+    expect(readConsistentIndex(backend).term).toBe(3);
     expect(backend.entries("lease")).toHaveLength(1);
     write(backend, 10, 0);
     expect(() => write(backend, 10, 0)).toThrow("is put after");

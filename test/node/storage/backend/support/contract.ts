@@ -1,6 +1,7 @@
 /** The contract that every backend must meet. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type Backend, BUCKETS, type StoredRevision } from "#node/storage/backend/backend.ts";
+import { readConsistentIndex } from "#node/storage/backend/consistent-index.ts";
 import { keyValue, write } from "./key-values.ts";
 
 export interface Opened {
@@ -62,8 +63,8 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
         "70000/3",
         `${2 ** 40}/0`,
       ]);
-      expect(mains(backend.revisions(3, 256))).toEqual(["3/0", "3/1", "4/0", "255/0"]);
-      expect(mains(backend.revisions(5, 5))).toEqual([]);
+      expect(mains(backend.revisions(3)).slice(0, 4)).toEqual(["3/0", "3/1", "4/0", "255/0"]);
+      expect(mains(backend.revisions(2 ** 41))).toEqual([]);
     });
 
     test("keep their tombstone flag", async () => {
@@ -112,7 +113,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
         if (main === 100) write(backend, 3001, 0);
       }
       expect(seen.slice(0, 2998)).toEqual(Array.from({ length: 2998 }, (_, i) => i + 2));
-      expect([...backend.revisions(2, 3000)]).toHaveLength(1499);
+      expect([...backend.revisions(2)].filter(({ main }) => main < 3000)).toHaveLength(1499);
       expect(backend.getRevision(3001, 0)).toBeDefined();
     });
 
@@ -197,11 +198,12 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
   describe(`${name}: transactions`, () => {
     test("carry the consistent index", async () => {
       const backend = await opened();
-      expect([backend.consistentIndex, backend.consistentTerm]).toEqual([0, 0]);
+      expect(readConsistentIndex(backend)).toEqual({ index: 0, term: 0 });
       write(backend, 2, 0);
       backend.setConsistentIndex(7, 2);
-      expect([backend.consistentIndex, backend.consistentTerm]).toEqual([7, 2]);
+      expect(backend.consistentIndex).toBe(7);
       expect(await backend.makeDurable()).toBe(7);
+      expect(readConsistentIndex(backend)).toEqual({ index: 7, term: 2 });
       backend.setConsistentIndex(8, 3);
       expect(await backend.makeDurable()).toBe(8);
       expect(Buffer.from(backend.get("meta", "consistent_index") ?? []).toString("hex")).toBe(
