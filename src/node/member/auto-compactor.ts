@@ -4,27 +4,20 @@ import type { Logger } from "#lib/log/logger.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { AutoCompaction } from "../config/v3-config.ts";
 import { type CompactionPlan, compactionPlan } from "../replica/auto-compaction.ts";
-
-export interface AutoCompactorOptions {
-  readonly mode: AutoCompaction;
-  readonly isLeader: () => boolean;
-  readonly revision: () => number;
-  /** @throws RpcError */
-  readonly compact: (revision: number) => Promise<unknown>;
-  readonly logger: Logger;
-}
+import { type Engine } from "./engine.ts";
 
 export class AutoCompactor {
-  readonly #options: AutoCompactorOptions;
+  readonly #engine: Engine;
+  readonly #mode: AutoCompaction;
   readonly #plan: CompactionPlan;
   readonly #log: Logger;
   readonly #timer: NodeJS.Timeout;
   #isBusy = false;
 
-  constructor(options: AutoCompactorOptions) {
-    const { mode, logger, revision } = options;
-    this.#options = options;
-    this.#plan = compactionPlan(mode, performance.now(), revision());
+  constructor(engine: Engine, mode: AutoCompaction, logger: Logger) {
+    this.#engine = engine;
+    this.#mode = mode;
+    this.#plan = compactionPlan(mode, performance.now(), engine.machine.kv.revision);
     this.#log = logger.named("node/member/auto-compactor");
     this.#timer = setInterval(() => void this.#run(), this.#plan.intervalMs);
   }
@@ -35,10 +28,10 @@ export class AutoCompactor {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const { mode, isLeader, revision: current, compact } = this.#options;
+    const [engine, mode] = [this.#engine, this.#mode];
     if (this.#isBusy) return;
     const startedAt = performance.now();
-    const revision = this.#plan.poll(startedAt, current(), isLeader());
+    const revision = this.#plan.poll(startedAt, engine.machine.kv.revision, engine.isUp && engine.isLeader);
     if (revision === undefined) return;
     const retention =
       mode.mode === "periodic"
@@ -47,7 +40,10 @@ export class AutoCompactor {
     this.#isBusy = true;
     this.#log.info(`starting auto ${mode.mode} compaction`, { revision, ...retention });
     try {
-      await unlessCompacted(compact(revision));
+      await engine.propose("compaction", { revision, physical: false }).catch((error: unknown) => {
+        // A client has already compacted that far.
+        if (error !== RPC_ERRORS.compacted) throw error;
+      });
       this.#plan.done(performance.now(), revision);
       const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
       this.#log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
@@ -62,14 +58,5 @@ export class AutoCompactor {
     } finally {
       this.#isBusy = false;
     }
-  }
-}
-
-/** Treats a revision that is already compacted as success. */
-async function unlessCompacted(compacting: Promise<unknown>): Promise<void> {
-  try {
-    await compacting;
-  } catch (error) {
-    if (error !== RPC_ERRORS.compacted) throw error;
   }
 }

@@ -31,15 +31,7 @@ export class BackgroundTasks {
       signal: this.#stopped.signal,
     });
     this.#timers.push(setInterval(() => engine.purge(config.maxWals, config.maxSnapshots), PURGE_MS));
-    this.#compactor =
-      mode &&
-      new AutoCompactor({
-        mode,
-        isLeader: () => engine.isUp && engine.isLeader,
-        revision: () => engine.replica.v3.kv.revision,
-        compact: (revision) => engine.propose("compaction", { revision, physical: false }),
-        logger,
-      });
+    this.#compactor = mode && new AutoCompactor(engine, mode, logger);
     this.#repeatOnLeader(downgradeCheckMs, () => downgrades.cancelIfComplete());
     this.#repeatOnLeader(compactHashCheckMs, () => corruptionCheck.compareCompactionHashes());
     if (corruptCheckMs > 0) {

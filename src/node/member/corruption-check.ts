@@ -30,7 +30,8 @@ type Hash = Extract<KeyspaceHash, { type: "hash" }>;
 interface PeerHash {
   readonly id: bigint;
   readonly urls: readonly string[];
-  /** Undefined if the peer did not respond. */ readonly remote: KeyspaceHash | undefined;
+  /** Undefined if the peer did not respond. */
+  readonly remote: KeyspaceHash | undefined;
 }
 
 export class CorruptionCheck {
@@ -100,7 +101,7 @@ export class CorruptionCheck {
     const peers = await this.#peers(first.revision);
     await this.#options.linearize();
     const second = await this.#own();
-    const found: string[] = [];
+    let isCorrupt = false;
     if (
       second.hash !== first.hash &&
       second.revision === first.revision &&
@@ -111,7 +112,7 @@ export class CorruptionCheck {
         "hash-1": first.hash,
         "hash-2": second.hash,
       });
-      found.push("own");
+      isCorrupt = true;
     }
     let checked = 0;
     for (const { id, remote } of peers) {
@@ -128,9 +129,9 @@ export class CorruptionCheck {
         "follower-hash": remote.hash,
         "follower-peer-id": formatId(id),
       });
-      found.push(problem);
+      isCorrupt = true;
     }
-    if (found.length > 0) this.#options.raiseAlarm();
+    if (isCorrupt) this.#options.raiseAlarm();
     this.#log.info("finished peer corruption check", { "number-of-peers-checked": checked });
   }
 

@@ -14,28 +14,24 @@ import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 
-export interface DowngradesOptions {
-  readonly engine: Engine;
-  readonly fetchVersions: FetchVersions;
-  readonly logger: Logger;
-}
-
 export class Downgrades implements DowngradePort {
-  readonly #options: DowngradesOptions;
+  readonly #engine: Engine;
+  readonly #fetchVersions: FetchVersions;
   readonly #log: Logger;
 
-  constructor(options: DowngradesOptions) {
-    this.#options = options;
-    this.#log = options.logger.named("node/member/downgrades");
+  constructor(engine: Engine, fetchVersions: FetchVersions, logger: Logger) {
+    this.#engine = engine;
+    this.#fetchVersions = fetchVersions;
+    this.#log = logger.named("node/member/downgrades");
   }
 
   get downgradeTarget(): string {
-    return this.#options.engine.replica.downgrade.targetVersion;
+    return this.#engine.replica.downgrade.targetVersion;
   }
 
   async downgrade(action: number, version: string): Promise<string> {
     // The downgrade itself may change the version that this member presents.
-    const isSince36 = isAtLeast(this.#options.engine.serverVersion, "3.6");
+    const isSince36 = isAtLeast(this.#engine.serverVersion, "3.6");
     switch (action) {
       case DowngradeAction.validate:
         await this.#validate(version);
@@ -54,7 +50,7 @@ export class Downgrades implements DowngradePort {
 
   /** Warns at start-up, where etcd would refuse to start. */
   warnIfEnabled(): void {
-    const { isEnabled, targetVersion } = this.#options.engine.replica.downgrade;
+    const { isEnabled, targetVersion } = this.#engine.replica.downgrade;
     if (!isEnabled || isAtLeast(targetVersion, "3.5")) return;
     this.#log.warn(
       "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
@@ -64,11 +60,10 @@ export class Downgrades implements DowngradePort {
 
   /** Cancels the downgrade once every member has the target version. Runs periodically on the leader. Never rejects. */
   async cancelIfComplete(): Promise<void> {
-    const { engine, fetchVersions } = this.#options;
-    const { downgrade, cluster, versions } = engine.replica;
+    const { downgrade, cluster, versions } = this.#engine.replica;
     if (!downgrade.isEnabled || cluster.version !== downgrade.targetVersion) return;
     try {
-      const servers = [versions.forLeader, ...(await fetchVersions(engine.peers)).values()];
+      const servers = [versions.forLeader, ...(await this.#fetchVersions(this.#engine.peers)).values()];
       if (servers.some((version = "") => majorMinor(version) !== majorMinor(downgrade.targetVersion))) return;
       this.#log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
       await this.#cancel();
@@ -79,23 +74,21 @@ export class Downgrades implements DowngradePort {
 
   /** @returns The target version. @throws RpcError */
   async #validate(text: string): Promise<Version> {
-    const { engine } = this.#options;
     const target = parseVersion(text) ?? parseVersion(`${text}.0`);
     if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
-    await engine.linearize();
+    await this.#engine.linearize();
     const current = parseVersion(this.#clusterVersion());
     if (current?.major !== target.major || current.minor !== target.minor + 1)
       throw RPC_ERRORS.invalidDowngradeTargetVersion;
-    if (engine.replica.downgrade.isEnabled) throw RPC_ERRORS.downgradeInProcess;
+    if (this.#engine.replica.downgrade.isEnabled) throw RPC_ERRORS.downgradeInProcess;
     return minorOf(target);
   }
 
   async #enable(text: string): Promise<void> {
-    const { engine } = this.#options;
     try {
       const target = await this.#validate(text);
       this.#refuseWithOldMembers();
-      await engine.propose("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
+      await this.#engine.propose("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
     } catch (error) {
       this.#log.warn("reject downgrade request", { error });
       throw error;
@@ -104,24 +97,23 @@ export class Downgrades implements DowngradePort {
 
   /** @returns False if no downgrade was enabled. */
   async #cancel(): Promise<boolean> {
-    const { engine } = this.#options;
-    await engine.linearize();
-    if (!engine.replica.downgrade.isEnabled) return false;
+    await this.#engine.linearize();
+    if (!this.#engine.replica.downgrade.isEnabled) return false;
     this.#refuseWithOldMembers();
-    await engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
+    await this.#engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
     return true;
   }
 
   /** An unknown request in the log crashes etcd 3.4 on every start. */
   #refuseWithOldMembers(): void {
-    const { replica, serverVersion } = this.#options.engine;
+    const { replica, serverVersion } = this.#engine;
     if (mayHaveOldMembers(replica.cluster.version))
       throw errorOfRelease(serverVersion, RPC_ERRORS.notCapable);
   }
 
   /** @throws RpcError clusterVersionUnavailable */
   #clusterVersion(): string {
-    const { replica, serverVersion } = this.#options.engine;
+    const { replica, serverVersion } = this.#engine;
     const { version } = replica.cluster;
     if (version === undefined) throw errorOfRelease(serverVersion, RPC_ERRORS.clusterVersionUnavailable);
     return version;

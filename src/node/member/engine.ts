@@ -4,14 +4,15 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { EnvironmentError, toError } from "#lib/errors.ts";
+import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { type LogFields } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
-import { type Message, NONE, type NodeId } from "#raft/message.ts";
+import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -20,8 +21,9 @@ import { asRpc } from "../api/v3/as-rpc.ts";
 import type { V3NodePort } from "../api/v3/node-port.ts";
 import type { V3Config } from "../config/v3-config.ts";
 import type { Member } from "../membership/member.ts";
-import type { PeerTransport } from "../peer/ports.ts";
+import { versionTooLow } from "../membership/version.ts";
 import type { PeerStats } from "../peer/stats.ts";
+import { type PeerTransport } from "../peer/transport.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { DiskWrite, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -61,10 +63,7 @@ export interface EngineOptions {
   readonly peerStats: PeerStats;
   readonly fetchVersions: FetchVersions;
   readonly installDatabase: InstallDatabase;
-  readonly v3: Pick<
-    V3Config,
-    "batchIntervalMs" | "batchLimit" | "compactionBatchLimit" | "compactionSleepMs" | "warningApplyMs"
-  >;
+  readonly v3: V3Config;
   readonly metrics: NodeMetrics;
   readonly logger: Logger;
 }
@@ -334,7 +333,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         this.#answers.answer(effect.answers);
         break;
       case "sendSnapshot":
-        this.#sendSnapshot(effect.message);
+        transport.sendSnapshot(effect.message, () => this.database.peerDatabases.read(effect.index));
         break;
       case "gatherSnapshot":
         if (effect.isForPeers) this.database.peerDatabases.take(effect.index, this.replica.v3.backend);
@@ -362,16 +361,15 @@ export class Engine extends ReplicaView implements V3NodePort {
         transport.removePeer(effect.id);
         break;
       case "resetPeers":
-        this.#resetPeers(effect);
+        this.#log.info("applied snapshot", { "snapshot-index": effect.index });
+        transport.removeAllPeers();
+        for (const { id, peerUrls } of effect.members) transport.addPeer(id, peerUrls);
         break;
       case "leader":
         this.#leaderChanged(effect);
         break;
       case "published":
-        this.#log.info("published local member to cluster through raft", {
-          "local-member-id": formatId(this.memberId),
-          "cluster-id": formatId(this.clusterId),
-        });
+        this.#log.info("published local member to cluster through raft", this.#ids);
         this.#published.resolve();
         break;
       case "fetchVersions":
@@ -381,7 +379,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         this.#versionChanged(effect);
         break;
       case "versionTooLow":
-        this.#end({ type: "failed", error: versionTooLow(effect.clusterVersion) });
+        this.#fail(versionTooLow(effect.clusterVersion));
         break;
       case "removed":
         this.removed();
@@ -400,12 +398,6 @@ export class Engine extends ReplicaView implements V3NodePort {
     const before = this.#readsBefore;
     this.#readsBefore = v3.kv.counts.ranges + store.readCount;
     return this.#readsBefore === before && v3.lessor.size === 0;
-  }
-
-  #sendSnapshot(m: Message): void {
-    const { snapshot } = m;
-    if (snapshot === undefined) return;
-    this.transport.sendSnapshot(m, () => this.database.peerDatabases.read(snapshot.index));
   }
 
   async #gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
@@ -441,13 +433,6 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.#waits.settle(this.#appliedBefore);
   }
 
-  #resetPeers({ index, members }: Extract<Effect, { type: "resetPeers" }>): void {
-    const { transport, memberId } = this.#options;
-    this.#log.info("applied snapshot", { "snapshot-index": index });
-    transport.removeAllPeers();
-    for (const { id, peerUrls } of members) if (id !== memberId) transport.addPeer(id, peerUrls);
-  }
-
   #leaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
     const { metrics, peerStats } = this.#options;
     if (leader === NONE) this.#log.info("lost leader", { term });
@@ -468,13 +453,13 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   #versionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
-    const fields = {
-      "cluster-id": formatId(this.clusterId),
-      "local-member-id": formatId(this.memberId),
-    };
     if (from === undefined)
-      this.#log.info("set initial cluster version", { ...fields, "cluster-version": to });
-    else this.#log.info("updated cluster version", { ...fields, from, to });
+      this.#log.info("set initial cluster version", { ...this.#ids, "cluster-version": to });
+    else this.#log.info("updated cluster version", { ...this.#ids, from, to });
+  }
+
+  get #ids(): LogFields {
+    return { "local-member-id": formatId(this.memberId), "cluster-id": formatId(this.clusterId) };
   }
 
   #fail(error: unknown): void {
@@ -485,12 +470,4 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.#isRunning = false;
     this.#ended.resolve(reason);
   }
-}
-
-function versionTooLow(clusterVersion: string): EnvironmentError {
-  return new EnvironmentError(
-    "version_too_low",
-    "invalid downgrade; server version is lower than determined cluster version: the cluster " +
-      `version is ${clusterVersion}; run that version or a newer one (--cluster-version)`,
-  );
 }

@@ -3,7 +3,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
-import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
+import { getVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
@@ -13,7 +13,7 @@ type Connection = Pick<MemberRequestOptions, "tls" | "pool">;
 export function versionFetcher(connection: Connection, logger: Logger): FetchVersions {
   return async (members) => {
     const versions = await Promise.all(members.map((member) => fetchVersion(member, connection, logger)));
-    return new Map(members.map(({ id }, at) => [id, versions[at]?.server]));
+    return new Map(members.map(({ id }, at) => [id, versions[at]]));
   };
 }
 
@@ -21,10 +21,10 @@ async function fetchVersion(
   { id, peerUrls }: Member,
   connection: Connection,
   logger: Logger,
-): Promise<RemoteVersion | undefined> {
+): Promise<string | undefined> {
   for (const url of peerUrls) {
     try {
-      return await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS });
+      return (await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS })).server;
     } catch (error) {
       logger.warn("failed to get version", { "remote-member-id": formatId(id), url, error });
     }

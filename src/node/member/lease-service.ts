@@ -10,6 +10,7 @@ import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
 import type { Member } from "../membership/member.ts";
+import { type Failed } from "../peer/lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";
 
@@ -17,7 +18,6 @@ import type { Engine } from "./engine.ts";
 const CATCH_UP_MS = 1_000;
 const RETRY_MS = 50;
 
-type Failed = { readonly type: "failed" };
 type Undecided = { readonly type: "notPrimary" } | { readonly type: "behind" };
 
 export interface LeaseServiceOptions {

@@ -9,6 +9,7 @@ import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { type LogFields } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import {
@@ -128,23 +129,16 @@ export async function openClientListeners(
   const plans = planClientListeners(config, tls.server !== undefined);
   warnOfLowConnectionLimit(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
-  const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
-  const onRejected = logRejected("rejected connection on client endpoint", logger);
+  const common = commonOptions("client", config, logger);
   return openAll(
-    plans.map(({ address, namedBy, plain, secure, httpOnly }) => ({
+    plans.map(({ httpOnly, secure, ...plan }) => ({
       ...serving,
+      ...common,
+      ...plan,
       webSockets: true,
-      admits: admitConnections("client", logger),
-      address,
-      namedBy,
-      plain,
       tls: secure ? tls.server : undefined,
-      reusePort: config.socketReusePort,
-      limits,
       onRequest: isSplit && !httpOnly ? undefined : serving.onRequest,
       onHttp2: httpOnly ? undefined : serving.onHttp2,
-      onRejected,
-      logger,
     })),
   );
 }
@@ -160,36 +154,16 @@ export async function openPeerListeners(
   logger: Logger,
 ): Promise<Listener[]> {
   const { raftReadTimeoutMs: readMs, raftWriteTimeoutMs: writeMs } = config;
-  const limits: ListenerLimits = {
-    ...CLIENT_LIMITS,
-    connectionsMax: connectionLimit(),
-    headersMs: readMs,
-    requestMs: PEER_REQUEST_MS,
-    keepAliveMs: readMs,
-    readMs,
-    writeMs,
-  };
-  const onRejected = logRejected("rejected connection on peer endpoint", logger);
+  const limits = { headersMs: readMs, requestMs: PEER_REQUEST_MS, keepAliveMs: readMs, readMs, writeMs };
+  const common = commonOptions("peer", config, logger, limits);
   return openAll(
     config.listenPeerUrls.map((url) => {
-      const secure = isSecure(url);
-      if (secure && tls.server === undefined) {
-        throw new UsageError(
-          `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; set --peer-cert-file and --peer-key-file, or --peer-auto-tls`,
-        );
-      }
+      const refusal = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; set --peer-cert-file and --peer-key-file, or --peer-auto-tls`;
       return {
         ...serving,
-        admits: admitConnections("peer", logger),
+        ...common,
+        ...urlOptions("--listen-peer-urls", url, tls, refusal),
         isForPeers: true,
-        address: addressOf(url),
-        namedBy: `--listen-peer-urls ${url.text}`,
-        plain: !secure,
-        tls: secure ? tls.server : undefined,
-        reusePort: config.socketReusePort,
-        limits,
-        onRejected,
-        logger,
       };
     }),
   );
@@ -205,31 +179,45 @@ export async function openMetricsListeners(
   serving: Pick<Serving, "onRequest" | "budget">,
   logger: Logger,
 ): Promise<Listener[]> {
-  const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
-  const onRejected = logRejected("rejected connection on client endpoint", logger);
+  const common = commonOptions("client", config, logger);
+  const refusal = "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url";
   return openAll(
-    config.listenMetricsUrls.map((url) => {
-      const secure = isSecure(url);
-      if (secure && tls.server === undefined) {
-        throw new UsageError(
-          "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
-        );
-      }
-      return {
-        admits: admitConnections("client", logger),
-        address: addressOf(url),
-        namedBy: `--listen-metrics-urls ${url.text}`,
-        plain: !secure,
-        tls: secure ? tls.server : undefined,
-        reusePort: config.socketReusePort,
-        limits,
-        ...serving,
-        onHttp2: undefined,
-        onRejected,
-        logger,
-      };
-    }),
+    config.listenMetricsUrls.map((url) => ({
+      ...serving,
+      ...common,
+      ...urlOptions("--listen-metrics-urls", url, tls, refusal),
+      onHttp2: undefined,
+    })),
   );
+}
+
+/** The options that all listeners of one kind share. */
+function commonOptions(
+  side: "client" | "peer",
+  config: ListenersConfig,
+  logger: Logger,
+  limits?: Partial<ListenerLimits>,
+) {
+  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  return {
+    admits: admitConnections(side, logger),
+    reusePort: config.socketReusePort,
+    limits: { ...CLIENT_LIMITS, connectionsMax: connectionLimit(), ...limits },
+    onRejected: (fields: LogFields) => warn(`rejected connection on ${side} endpoint`, fields),
+    logger,
+  };
+}
+
+/** @throws UsageError with the text `refusal` for an https URL without a certificate. */
+function urlOptions(flag: string, url: ListenUrl, { server }: TlsSide, refusal: string) {
+  const secure = isSecure(url);
+  if (secure && server === undefined) throw new UsageError(refusal);
+  return {
+    address: addressOf(url),
+    namedBy: `${flag} ${url.text}`,
+    plain: !secure,
+    tls: secure ? server : undefined,
+  };
 }
 
 async function openAll(options: readonly ListenerOptions[]): Promise<Listener[]> {
@@ -267,11 +255,6 @@ export function warnOfIgnoredTls(
       );
     }
   }
-}
-
-function logRejected(text: string, logger: Logger): ListenerOptions["onRejected"] {
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-  return (fields) => warn(text, fields);
 }
 
 function isSecure({ scheme }: ListenUrl): boolean {

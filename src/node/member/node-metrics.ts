@@ -8,36 +8,12 @@ import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { FEATURE_GATES, FEATURES, type Features } from "../config/feature-gates.ts";
 import type { ApplyMeter } from "../replica/replica-options.ts";
-import type { SnapshotMetrics } from "../storage/snap/snapshot-folder.ts";
 import type { CompactionMetrics } from "./maintenance/compaction.ts";
 
-export interface NodeMetrics extends SnapshotMetrics, CompactionMetrics, ApplyMeter {
-  leaderChanged(): void;
-  proposalStarted(): void;
-  proposalEnded(): void;
-  /** A proposal timed out or was dropped. */
-  proposalFailed(): void;
-  slowApply(): void;
-  /** The leader sent its heartbeats too late. */
-  heartbeatSendFailed(): void;
-  walSynced(seconds: number): void;
-  /** The duration includes the sync. */
-  walWritten(bytes: number, seconds: number): void;
-  backendCommitted(seconds: number): void;
-  /** A snapshot file was written and synced. */
-  snapshotSynced(seconds: number): void;
-  snapshotApplying(isApplying: boolean): void;
-  /** A read index was not confirmed in time. */
-  readIndexSlow(): void;
-  /** A read index failed for a reason other than a timeout. */
-  readIndexFailed(): void;
-  /** This member promoted a learner while it was the leader. */
-  learnerPromoted(): void;
-  /** @param reason The error message. */
-  learnerNotPromoted(reason: string): void;
-}
+export type NodeMetrics = ReturnType<typeof createNodeMetrics>;
 
-export function createNodeMetrics(registry: Registry): NodeMetrics {
+/** Returns a function for each event. A histogram's function takes its value in the unit of the metric's name. */
+export function createNodeMetrics(registry: Registry) {
   const metrics = new Metrics(registry);
   const counter = (name: string, help: string): (() => void) => {
     const metric = metrics.counter(name, help);
@@ -95,7 +71,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     ),
     ...compactionMetrics(metrics, histogram),
     ...applyMeter(metrics),
-    snapshotApplying: (isApplying) => applying.set(isApplying ? 1 : 0),
+    snapshotApplying: (isApplying: boolean) => applying.set(isApplying ? 1 : 0),
     readIndexSlow: counter(
       "etcd_server_slow_read_indexes_total",
       "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
@@ -108,7 +84,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
       "etcd_server_learner_promote_successes",
       "The total number of successful learner promotions while this member is leader.",
     ),
-    learnerNotPromoted: (reason) => notPromoted.inc({ Reason: reason }),
+    learnerNotPromoted: (reason: string) => notPromoted.inc({ Reason: reason }),
     leaderChanged: counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen."),
     proposalStarted() {
       pending += 1;
@@ -132,7 +108,8 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
       "etcd_disk_wal_fsync_duration_seconds",
       "The latency distributions of fsync called by WAL.",
     ),
-    walWritten(bytes, seconds) {
+    /** The duration includes the sync. */
+    walWritten(bytes: number, seconds: number) {
       walBytes += bytes;
       observeWalWrite(seconds);
     },

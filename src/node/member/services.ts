@@ -63,16 +63,13 @@ export class Services {
       forwardTimeToLive: (url, id, withKeys, signal) =>
         leaseState(url, id, withKeys, { ...http, pool: this.#pool, signal }),
     });
+    const fetchVersions = versionFetcher({ tls: peerTls }, log);
     const v2Support = new V2Support({
       others: () => engine.peers,
-      fetchVersions: versionFetcher({ tls: peerTls }, log),
+      fetchVersions,
       now: () => performance.now(),
     });
-    const downgrades = new Downgrades({
-      engine,
-      fetchVersions: versionFetcher({ tls: peerTls }, log),
-      logger,
-    });
+    const downgrades = new Downgrades(engine, fetchVersions, logger);
     this.downgrades = downgrades;
     this.leadership = new LeadershipTransfer(engine, log);
     this.corruptionCheck = new CorruptionCheck({

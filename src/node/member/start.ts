@@ -5,9 +5,9 @@ import type { Registry } from "prom-client";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import { headerVersion, versionRange } from "../membership/presented-version.ts";
-import type { PeerSink, PeerTransport } from "../peer/ports.ts";
+import type { PeerSink } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
-import { HttpTransport } from "../peer/transport.ts";
+import { PeerTransport } from "../peer/transport.ts";
 import { readMembers } from "../replica/member-buckets.ts";
 import { Replica } from "../replica/replica.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";
@@ -46,7 +46,7 @@ export interface RunningNode {
 export async function startNode(options: StartOptions): Promise<RunningNode> {
   const data = await openData({ ...options, v3: v3Options(options.config, options.tokens) });
   try {
-    return await new Node(options, data).start(options);
+    return await runNode(options, data);
   } catch (error) {
     await data.wal.close();
     await data.close();
@@ -54,76 +54,38 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   }
 }
 
-class Node implements RunningNode {
-  readonly port: NodePort;
-  readonly v3: V3Ports;
-  readonly handlePeer: RunningNode["handlePeer"];
-  readonly ready: Promise<void>;
-  readonly stopped: Promise<StopReason>;
-  readonly #data: MemberData;
-  readonly #engine: Engine;
-  readonly reports: Services["reports"];
-  readonly #services: Services;
-  readonly #end = Promise.withResolvers<StopReason>();
-  #tasks: BackgroundTasks | undefined;
-  #stopping: Promise<void> | undefined;
-  #closed: Promise<void> | undefined;
-
-  constructor(options: StartOptions, data: MemberData) {
-    this.#data = data;
-    this.#engine = assembleEngine(options, data);
-    this.#services = new Services(this.#engine, options);
-    this.port = this.#services.v2;
-    this.v3 = this.#services.v3;
-    this.reports = this.#services.reports;
-    this.handlePeer = this.#services.handlePeer;
-    this.ready = this.#engine.ready;
-    this.stopped = this.#end.promise;
+async function runNode(options: StartOptions, data: MemberData): Promise<RunningNode> {
+  const { config, logger } = options;
+  const engine = assembleEngine(options, data);
+  const services = new Services(engine, options);
+  if (data.isRestart && config.v3.initialCorruptCheck) {
+    const members = engine.members.length > 0 ? engine.members : readMembers(engine.machine.backend);
+    await services.corruptionCheck.initial(members);
   }
+  // The existing members need responses before the local log lists them.
+  if (data.isJoining)
+    for (const { id, peerUrls } of data.initialMembers) engine.transport.addRemote(id, peerUrls);
+  engine.start();
+  // The first turn applies the committed entries.
+  await setImmediate();
+  const tasks = new BackgroundTasks(engine, services, config, logger);
 
-  async start({ config, logger }: StartOptions): Promise<RunningNode> {
-    const engine = this.#engine;
-    const { memberId, initialMembers, isJoining, isRestart } = this.#data;
-    if (isRestart && config.v3.initialCorruptCheck) {
-      const members = engine.members.length > 0 ? engine.members : readMembers(engine.machine.backend);
-      await this.#services.corruptionCheck.initial(members);
-    }
-    if (isJoining) {
-      // The existing members need responses before the local log lists them.
-      for (const { id, peerUrls } of initialMembers)
-        if (id !== memberId) engine.transport.addRemote(id, peerUrls);
-    }
-    engine.start();
-    // The first turn applies the committed entries.
-    await setImmediate();
-    this.#tasks = new BackgroundTasks(engine, this.#services, config, logger);
-    void engine.ending.then((reason) => this.#close(reason));
-    return this;
-  }
-
-  stop(): Promise<void> {
-    this.#stopping ??= this.#stopGracefully();
-    return this.#stopping;
-  }
-
-  async #stopGracefully(): Promise<void> {
-    if (this.#closed === undefined) await this.#services.leadership.beforeShutdown();
-    await this.#close({ type: "requested" });
-  }
-
-  /** Only the first call has an effect. */
-  #close(reason: StopReason): Promise<void> {
-    this.#closed ??= this.#closeAll(reason);
-    return this.#closed;
-  }
-
-  async #closeAll(reason: StopReason): Promise<void> {
-    this.#tasks?.stop();
-    await this.#engine.close();
-    this.#services.close();
-    await this.#data.close();
-    this.#end.resolve(reason);
-  }
+  const requested = Promise.withResolvers<StopReason>();
+  const stopped = Promise.race([engine.ending, requested.promise]).then(async (reason) => {
+    tasks.stop();
+    await engine.close();
+    services.close();
+    await data.close();
+    return reason;
+  });
+  const stop = async (): Promise<void> => {
+    if (engine.isUp) await services.leadership.beforeShutdown();
+    requested.resolve({ type: "requested" });
+    await stopped;
+  };
+  let stopping: Promise<void> | undefined;
+  const { v2: port, v3, reports, handlePeer } = services;
+  return { port, v3, reports, handlePeer, ready: engine.ready, stopped, stop: () => (stopping ??= stop()) };
 }
 
 /** Connects a replica to the data directory and to a peer transport. */
@@ -132,7 +94,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   const { memberId, clusterId } = data;
   const peerStats = new PeerStats(memberId, config.name, Date.now());
   registerPeerMetrics(options.registry, memberId, peerStats);
-  const transport = new HttpTransport({
+  const transport = new PeerTransport({
     memberId,
     clusterId,
     version: headerVersion(config.pinnedVersion),

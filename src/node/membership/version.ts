@@ -2,6 +2,8 @@
  * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing), etcd
  * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
+
+import { EnvironmentError } from "#lib/errors.ts";
 import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 
 export interface Version {
@@ -83,4 +85,13 @@ export function isBelowCluster(own: string, clusterVersion: string): boolean {
   const [member, cluster] = [parseVersion(own), parseVersion(clusterVersion)];
   if (member === undefined || cluster === undefined) return false;
   return compareMinors(member, cluster) < 0;
+}
+
+/** The reason why a member that `isBelowCluster` stops. It starts with etcd's text. */
+export function versionTooLow(clusterVersion: string): EnvironmentError {
+  return new EnvironmentError(
+    "version_too_low",
+    "invalid downgrade; server version is lower than determined cluster version: the cluster " +
+      `version is ${clusterVersion}; run that version or a newer one (--cluster-version)`,
+  );
 }

@@ -8,6 +8,7 @@ import { failureText } from "#wire/client/failure-text.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
+import { CHANGE_REFUSALS, CHECK_REFUSALS } from "../membership/refusal.ts";
 import type { PromoteResult } from "./ports.ts";
 
 /** The time limits for fetching a member's version and the member list. */
@@ -85,16 +86,19 @@ export async function promoteMember(
   }
   const { status, body } = response;
   if (status === 404) return { type: "idNotFound" };
-  if (status === 412 && body.includes(LEARNER_NOT_READY)) return { type: "learnerNotReady" };
-  if (status === 412 && body.includes(NOT_LEARNER)) return { type: "notLearner" };
+  for (const type of ["learnerNotReady", "notLearner"] as const)
+    if (status === 412 && body.includes(PROMOTE_REFUSALS[type][1])) return { type };
   const members = status === 200 ? parseMembers(body) : undefined;
   if (members !== undefined) return { type: "promoted", members };
   return { type: "failed", message: `member promote: unknown error(${body.trimEnd()})` };
 }
 
-export const ID_NOT_FOUND = "membership: ID not found";
-export const NOT_LEARNER = "membership: can only promote a learner member";
-export const LEARNER_NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader";
+/** The status and the text of each refused promotion. etcd members match these texts. */
+export const PROMOTE_REFUSALS = {
+  idNotFound: [404, CHANGE_REFUSALS.idNotFound],
+  notLearner: [412, CHANGE_REFUSALS.notLearner],
+  learnerNotReady: [412, CHECK_REFUSALS.learnerNotReady],
+} as const;
 
 function badResponse(peerUrl: string, path: string, response: HttpResponse, why: string): EnvironmentError {
   const shown = JSON.stringify(response.body.slice(0, 200));

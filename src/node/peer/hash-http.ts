@@ -8,9 +8,10 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
-import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
+import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";
 
@@ -29,7 +30,7 @@ export async function getHashKv(
   clusterId: bigint,
   options: MemberRequestOptions,
 ): Promise<KeyspaceHash> {
-  const headers = { "Content-Type": "application/json", "X-Etcd-Cluster-ID": clusterId.toString(16) };
+  const headers = { "Content-Type": "application/json", "X-Etcd-Cluster-ID": formatId(clusterId) };
   const body = utf8Encode(JSON.stringify({ revision }));
   const result = await requestMember(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
   if (result.status === 400) {
@@ -61,12 +62,12 @@ export async function handleHashKv(
   clusterId: bigint,
   request: IncomingMessage,
   response: ServerResponse,
-  limits: { readonly silenceMs: number; readonly budget: ByteBudget },
+  limits: BodyLimits,
 ): Promise<void> {
-  const headers = { "X-Etcd-Cluster-Id": clusterId.toString(16) };
+  const headers = { "X-Etcd-Cluster-Id": formatId(clusterId) };
   if (!allowMethod(request, response, "GET")) return;
   const requestedId = headerOf(request, "x-etcd-cluster-id");
-  if (requestedId !== undefined && requestedId !== clusterId.toString(16)) {
+  if (requestedId !== undefined && requestedId !== formatId(clusterId)) {
     sendError(response, 412, "cluster ID mismatch", { headers });
     return;
   }

@@ -14,7 +14,7 @@ import {
 import { allowMethod, sendBody, sendError } from "./http-responses.ts";
 import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
-import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
+import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
 /** A request contains only a lease ID and a flag. */
 const REQUEST_BYTES_MAX = 4_096;
@@ -25,7 +25,7 @@ export async function handleLeaseRequest(
   path: string,
   request: IncomingMessage,
   response: ServerResponse,
-  limits: { readonly silenceMs: number; readonly budget: ByteBudget },
+  limits: BodyLimits,
 ): Promise<void> {
   if (!allowMethod(request, response, "POST")) return;
   try {

@@ -2,7 +2,6 @@
  * Forwards lease requests to the leader, which alone tracks expiry times. Source: etcd `server/lease/leasehttp/http.go`
  * (RenewHTTP, TimeToLiveHTTP).
  */
-import { RefusedError } from "#lib/errors.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
@@ -23,45 +22,48 @@ export const LEASE_REFUSALS: Readonly<Record<LeaseRefusal, readonly [status: num
 };
 
 /** The outcome is unknown, and the request may be retried. */
-type Failed = { readonly type: "failed" };
+export type Failed = { readonly type: "failed" };
 
 /** `POST /leases`. Never rejects. */
-export async function renewLease(
+export function renewLease(
   peerUrl: string,
   id: bigint,
   options: MemberRequestOptions,
 ): Promise<LeaseRenewal | Failed> {
-  const response = await postToLeader(peerUrl, LEASES_PATH, encodeLeaseKeepAliveRequest({ id }), options);
-  if (!(response instanceof Uint8Array)) return response;
-  return read(() => {
-    const { id: renewedId, ttl } = decodeLeaseKeepAliveResponse(response);
-    return renewedId === id ? { type: "renewed", ttl } : { type: "failed" };
-  });
+  return postToLeader<LeaseRenewal>(
+    peerUrl,
+    LEASES_PATH,
+    encodeLeaseKeepAliveRequest({ id }),
+    options,
+    (response) => {
+      const { id: renewedId, ttl } = decodeLeaseKeepAliveResponse(response);
+      return renewedId === id ? { type: "renewed", ttl } : { type: "failed" };
+    },
+  );
 }
 
 /** `POST /leases/internal`. Never rejects. */
-export async function leaseState(
+export function leaseState(
   peerUrl: string,
   id: bigint,
   withKeys: boolean,
   options: MemberRequestOptions,
 ): Promise<LeaseState | Failed> {
   const request = encodeLeaseInternalRequest({ leaseTimeToLiveRequest: { id, keys: withKeys } });
-  const response = await postToLeader(peerUrl, LEASES_INTERNAL_PATH, request, options);
-  if (!(response instanceof Uint8Array)) return response;
-  return read(() => {
+  return postToLeader<LeaseState>(peerUrl, LEASES_INTERNAL_PATH, request, options, (response) => {
     const { leaseTimeToLiveResponse: times } = decodeLeaseInternalResponse(response);
     if (times?.id !== id) return { type: "failed" };
     return { type: "found", ttl: times.ttl, grantedTtl: times.grantedTtl, keys: times.keys };
   });
 }
 
-async function postToLeader(
+async function postToLeader<T>(
   peerUrl: string,
   path: string,
   body: Uint8Array,
   options: MemberRequestOptions,
-): Promise<Uint8Array | Failed | { readonly type: LeaseRefusal }> {
+  decode: (response: Uint8Array) => T | Failed,
+): Promise<T | Failed | { readonly type: LeaseRefusal }> {
   try {
     const headers = { "Content-Type": PROTOBUF };
     const { status, bytes } = await requestMember(
@@ -69,20 +71,11 @@ async function postToLeader(
       { method: "POST", path, headers, body, responseBytesMax: RESPONSE_BYTES_MAX },
       options,
     );
-    if (status === 200) return bytes;
+    if (status === 200) return decode(bytes);
     const refusals = Object.entries(LEASE_REFUSALS) as [LeaseRefusal, readonly [number, string]][];
     const refusal = refusals.find(([, [of]]) => of === status);
     return { type: refusal?.[0] ?? "failed" };
   } catch {
-    return { type: "failed" };
-  }
-}
-
-function read<T>(decode: () => T): T | Failed {
-  try {
-    return decode();
-  } catch (error) {
-    if (!(error instanceof RefusedError)) throw error;
     return { type: "failed" };
   }
 }

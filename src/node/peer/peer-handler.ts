@@ -2,16 +2,17 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";
-import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
+import { PROMOTE_REFUSALS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
 import { allowMethod, JSON_TYPE, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { handleLeaseRequest } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
-import type { PeerHandlerOptions, PromoteResult } from "./ports.ts";
-import { ByteBudget } from "./request-body.ts";
+import type { PeerHandlerOptions } from "./ports.ts";
+import { type BodyLimits, ByteBudget } from "./request-body.ts";
 import { STATUS_PATH } from "./status-http.ts";
 
 const PROMOTE = "/members/promote/";
@@ -21,10 +22,8 @@ const ID_MAX = 2n ** 64n - 1n;
 const SILENCE_MS = 5_000;
 const BODIES_BYTES_MAX = 4 * 1024 * 1024;
 
-type Limits = { readonly silenceMs: number; readonly budget: ByteBudget };
-
 export function createPeerHandler(options: PeerHandlerOptions): RequestListener {
-  const limits: Limits = { silenceMs: SILENCE_MS, budget: new ByteBudget(BODIES_BYTES_MAX) };
+  const limits: BodyLimits = { silenceMs: SILENCE_MS, budget: new ByteBudget(BODIES_BYTES_MAX) };
   return (request, response) => {
     request.on("error", () => response.destroy());
     response.on("error", () => response.destroy());
@@ -38,7 +37,7 @@ async function route(
   options: PeerHandlerOptions,
   request: IncomingMessage,
   response: ServerResponse,
-  limits: Limits,
+  limits: BodyLimits,
 ): Promise<void> {
   if (options.transport.handle(request, response)) return;
   const path = pathOf(request);
@@ -99,24 +98,15 @@ async function promote(
     return;
   }
   const reason = result.type === "failed" ? result.message : result.type;
-  options.logger.warn("failed to promote a member", { "member-id": id.toString(16), error: reason });
+  options.logger.warn("failed to promote a member", { "member-id": formatId(id), error: reason });
   if (result.type === "failed") {
     sendBody(response, JSON_TYPE, '{"message":"Internal Server Error"}', headers, 500);
     return;
   }
-  const [status, message] = REFUSALS[result.type];
+  const [status, message] = PROMOTE_REFUSALS[result.type];
   sendError(response, status, message, { headers });
 }
 
-/** etcd members match these texts. */
-const REFUSALS: Readonly<
-  Record<Exclude<PromoteResult["type"], "promoted" | "failed">, readonly [status: number, text: string]>
-> = {
-  idNotFound: [404, ID_NOT_FOUND],
-  notLearner: [412, NOT_LEARNER],
-  learnerNotReady: [412, LEARNER_NOT_READY],
-};
-
 const clusterHeader = ({ clusterId }: PeerHandlerOptions): { readonly "X-Etcd-Cluster-Id": string } => ({
-  "X-Etcd-Cluster-Id": clusterId.toString(16),
+  "X-Etcd-Cluster-Id": formatId(clusterId),
 });

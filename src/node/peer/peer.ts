@@ -1,44 +1,19 @@
-/** The channels to and from one other member (etcd `rafthttp/{peer,remote}.go`). */
+/** The channels to and from one other member (etcd `rafthttp/peer.go`). */
 import type { ServerResponse } from "node:http";
 import type { Message } from "#raft/message.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { channelFor } from "./channel-choice.ts";
 import { CommitNotices } from "./commit-notices.ts";
-import { PeerStatus } from "./peer-status.ts";
+import { PeerLink } from "./peer-link.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
-import type { SnapshotTarget } from "./snapshot-sender.ts";
 import type { StreamType } from "./streams/stream-codec.ts";
 import { StreamReader } from "./streams/stream-reader.ts";
 import { StreamWriter } from "./streams/stream-writer.ts";
 import type { TransportContext } from "./transport-context.ts";
-import { UrlPicker } from "./url-picker.ts";
 
-/** A sender that is not in our configuration yet. It gets our replies through a pipeline. */
-export class RemotePeer {
-  readonly #pipeline: Pipeline;
-  readonly #status: PeerStatus;
-
-  constructor(context: TransportContext, id: bigint, urls: readonly DialTarget[]) {
-    this.#status = new PeerStatus(context, id);
-    this.#pipeline = new Pipeline(context, id, new UrlPicker(urls), this.#status, undefined);
-  }
-
-  /** @returns false if the message was dropped. */
-  send(m: Message): boolean {
-    return this.#pipeline.send(m);
-  }
-
-  stop(): void {
-    this.#pipeline.stop();
-    this.#status.stop();
-  }
-}
-
-export class Peer implements SnapshotTarget {
-  readonly id: bigint;
-  readonly picker: UrlPicker<DialTarget>;
-  readonly status: PeerStatus;
+export class Peer {
+  readonly link: PeerLink;
   readonly #writers: Readonly<Record<StreamType, StreamWriter>>;
   readonly #readers: readonly StreamReader[];
   readonly #pipeline: Pipeline;
@@ -48,26 +23,16 @@ export class Peer implements SnapshotTarget {
   #noticeTimer: NodeJS.Timeout | undefined = undefined;
 
   constructor(context: TransportContext, id: bigint, urls: readonly DialTarget[]) {
-    this.id = id;
-    const followerStats = context.stats.addPeer(id);
-    const picker = new UrlPicker(urls);
-    const status = new PeerStatus(context, id);
-    this.picker = picker;
-    this.status = status;
-    this.#writers = {
-      message: new StreamWriter(context, id, "message", status, followerStats),
-      msgapp: new StreamWriter(context, id, "msgapp", status, followerStats),
-    };
+    const link = new PeerLink(context, id, urls, context.stats.addPeer(id));
+    this.link = link;
+    this.#writers = { message: new StreamWriter(link, "message"), msgapp: new StreamWriter(link, "msgapp") };
     const deliver = (m: Message): void => {
       this.#notices.received(m, performance.now());
       context.deliver(m);
     };
-    this.#readers = [
-      new StreamReader(context, id, "msgapp", picker, status, deliver),
-      new StreamReader(context, id, "message", picker, status, deliver),
-    ];
-    this.#pipeline = new Pipeline(context, id, picker, status, followerStats);
-    this.#prober = new Prober(context, id, picker);
+    this.#readers = [new StreamReader(link, "msgapp", deliver), new StreamReader(link, "message", deliver)];
+    this.#pipeline = new Pipeline(link);
+    this.#prober = new Prober(link);
     this.#ended = Promise.all(this.#readers.map((reader) => reader.run()));
   }
 
@@ -95,10 +60,6 @@ export class Peer implements SnapshotTarget {
     this.#writers.message.beat(intervalMs);
   }
 
-  update(urls: readonly DialTarget[]): void {
-    this.picker.update(urls);
-  }
-
   /** Resolves when both stream readers have ended. */
   async stop(): Promise<void> {
     clearTimeout(this.#noticeTimer);
@@ -108,7 +69,6 @@ export class Peer implements SnapshotTarget {
     this.#writers.message.close();
     this.#pipeline.stop();
     this.#prober.stop();
-    this.status.stop();
     await this.#ended;
   }
 

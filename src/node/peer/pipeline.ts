@@ -10,10 +10,7 @@ import { encodeMessage } from "#raft/raftpb.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { responseOf } from "#wire/client/http-request.ts";
-import type { FollowerStats } from "./follower-stats.ts";
-import type { PeerStatus } from "./peer-status.ts";
-import type { TransportContext } from "./transport-context.ts";
-import type { UrlPicker } from "./url-picker.ts";
+import { type PeerLink } from "./peer-link.ts";
 
 const CONCURRENT_POSTS_MAX = 4;
 /** Further messages are dropped. */
@@ -25,29 +22,14 @@ interface Waiting {
 }
 
 export class Pipeline {
-  readonly #context: TransportContext;
-  readonly #peerId: bigint;
-  readonly #picker: UrlPicker<DialTarget>;
-  readonly #status: PeerStatus;
-  /** Undefined for remotes, which are not followers yet. */
-  readonly #followerStats: FollowerStats | undefined;
+  readonly #link: PeerLink;
   readonly #waiting: Waiting[] = [];
   readonly #requests = new Set<ClientRequest>();
   #posting = 0;
   #isStopped = false;
 
-  constructor(
-    context: TransportContext,
-    peerId: bigint,
-    picker: UrlPicker<DialTarget>,
-    status: PeerStatus,
-    followerStats: FollowerStats | undefined,
-  ) {
-    this.#context = context;
-    this.#peerId = peerId;
-    this.#picker = picker;
-    this.#status = status;
-    this.#followerStats = followerStats;
+  constructor(link: PeerLink) {
+    this.#link = link;
   }
 
   /** @returns false if the message was dropped. */
@@ -58,10 +40,12 @@ export class Pipeline {
     return true;
   }
 
+  /** Also marks the link as inactive. */
   stop(): void {
     this.#isStopped = true;
     this.#waiting.length = 0;
     for (const request of this.#requests) request.destroy();
+    this.#link.stop();
   }
 
   /** Posts messages until the queue is empty. */
@@ -69,34 +53,34 @@ export class Pipeline {
     this.#posting += 1;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       // Drop messages older than an election timeout. Stale heartbeats from a deposed leader would delay an election.
-      if (performance.now() - next.since > this.#context.dialTimeoutMs) this.#lose(next.m);
+      if (performance.now() - next.since > this.#link.context.dialTimeoutMs) this.#lose(next.m);
       else await this.#post(next.m);
     }
     this.#posting -= 1;
   }
 
   async #post(m: Message): Promise<void> {
-    const url = this.#picker.pick();
+    const url = this.#link.picker.pick();
     const startedAt = performance.now();
     const body = encodeMessage(m);
     try {
       await this.#request(url, m.type, body);
-      this.#status.activate();
-      if (m.type === MessageType.app) this.#followerStats?.succeeded(performance.now() - startedAt);
-      this.#context.stats.counters(this.#peerId).sentBytes += body.length;
+      this.#link.activate();
+      if (m.type === MessageType.app) this.#link.followerStats?.succeeded(performance.now() - startedAt);
+      this.#link.counters.sentBytes += body.length;
     } catch (error) {
       const reason = failureText(error);
       if (this.#isStopped) return;
-      this.#picker.unreachable(url);
-      this.#status.deactivate("write", "pipeline", reason);
+      this.#link.picker.unreachable(url);
+      this.#link.deactivate("write", "pipeline", reason);
       this.#lose(m);
     }
   }
 
   #lose(m: Message): void {
-    if (m.type === MessageType.app) this.#followerStats?.failed();
-    this.#context.stats.counters(this.#peerId).sentFailures += 1;
-    this.#context.sink.reportUnreachable(m.to);
+    if (m.type === MessageType.app) this.#link.followerStats?.failed();
+    this.#link.counters.sentFailures += 1;
+    this.#link.context.sink.reportUnreachable(m.to);
   }
 
   /** @throws unless the peer accepts the message. */
@@ -104,7 +88,7 @@ export class Pipeline {
     for (;;) {
       const outgoing = this.#begin(url, type, body.length);
       try {
-        await this.#context.checkAccepted(await responseOf(outgoing.end(body)), this.#peerId);
+        await this.#link.context.checkAccepted(await responseOf(outgoing.end(body)), this.#link.id);
         return;
       } catch (error) {
         outgoing.destroy();
@@ -119,9 +103,9 @@ export class Pipeline {
 
   #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
     // A duplicate proposal would be applied twice. Proposals use a new connection, so they are never retried.
-    const pool = type === MessageType.prop ? undefined : this.#context.pool;
+    const pool = type === MessageType.prop ? undefined : this.#link.context.pool;
     const headers = { "Content-Type": "application/protobuf", "Content-Length": String(length) };
-    const outgoing = this.#context.request(url, "POST", "/raft", headers, { pool });
+    const outgoing = this.#link.context.request(url, "POST", "/raft", headers, { pool });
     this.#requests.add(outgoing);
     return outgoing;
   }

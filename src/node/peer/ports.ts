@@ -10,37 +10,6 @@ import type { ConnectTls } from "#wire/client/dial.ts";
 import type { Member } from "../membership/member.ts";
 import type { PeerStats } from "./stats.ts";
 
-export interface PeerTransport {
-  /**
-   * Never blocks. Messages that cannot be queued are dropped and reported to the sink. Local messages and messages to
-   * ID 0 are skipped. Snapshots need `sendSnapshot`.
-   */
-  send(messages: readonly Message[]): void;
-  /**
-   * Sends a snapshot in its own request and reports the result to the sink.
-   * @param database Produces the v3 data as a bbolt file when the transfer begins.
-   */
-  sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void;
-  /** Allows replies to a member that is not in the applied configuration yet. */
-  addRemote(id: bigint, peerUrls: readonly string[]): void;
-  addPeer(id: bigint, peerUrls: readonly string[]): void;
-  updatePeer(id: bigint, peerUrls: readonly string[]): void;
-  /** Later stream requests from this ID get 410 if `PeerSink.isRemoved` is true for it. */
-  removePeer(id: bigint): void;
-  /** Called before the members of an installed snapshot are added. */
-  removeAllPeers(): void;
-  /** The `performance.now()` time since which the peer is connected, or undefined. */
-  activeSince(id: bigint): number | undefined;
-  /** The `X-Server-Version` that each member last sent. It is known before that member's first message. */
-  readonly peerVersions: ReadonlyMap<bigint, string>;
-  /** Transfers that are running or succeeded in the last 30 s. The log must not be compacted during them. */
-  readonly snapshotsInFlight: number;
-  /** @returns false for paths outside `/raft`. */
-  handle(request: IncomingMessage, response: ServerResponse): boolean;
-  /** Closes all connections and drops queued messages. */
-  close(): Promise<void>;
-}
-
 export interface PeerSink {
   /** Receives a decoded message within the size limits. The Raft core validates its content. */
   deliver(m: Message): void;
@@ -138,7 +107,8 @@ export interface PeerReport {
 }
 
 export interface PeerHandlerOptions {
-  readonly transport: Pick<PeerTransport, "handle">;
+  /** `PeerTransport`, which serves `/raft`. */
+  readonly transport: { handle(request: IncomingMessage, response: ServerResponse): boolean };
   readonly clusterId: bigint;
   readonly members: () => readonly Member[];
   /** The version from which the leader derives the cluster version. The default is `ETCD_VERSION`. */

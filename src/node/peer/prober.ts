@@ -2,12 +2,10 @@
  * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
  * `github.com/xiang90/probing`).
  */
-import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { TransportContext } from "./transport-context.ts";
-import type { UrlPicker } from "./url-picker.ts";
+import { type PeerLink } from "./peer-link.ts";
 
 const INTERVAL_MS = 4_000;
 /** The minimum time between two warnings of one kind about a peer. */
@@ -18,19 +16,15 @@ const SMOOTHING = 0.875;
 const RESPONSE_BYTES_MAX = 4_096;
 
 export class Prober {
-  readonly #context: TransportContext;
-  readonly #peerId: bigint;
-  readonly #picker: UrlPicker<DialTarget>;
+  readonly #link: PeerLink;
   readonly #timer: NodeJS.Timeout;
   readonly #abort = new AbortController();
   #isProbing = false;
   #smoothedMs: number | undefined = undefined;
   #loggedAt = { unhealthy: Number.NEGATIVE_INFINITY, drift: Number.NEGATIVE_INFINITY };
 
-  constructor(context: TransportContext, peerId: bigint, picker: UrlPicker<DialTarget>) {
-    this.#context = context;
-    this.#peerId = peerId;
-    this.#picker = picker;
+  constructor(link: PeerLink) {
+    this.#link = link;
     this.#timer = setInterval(() => void this.#probe(), INTERVAL_MS);
     this.#timer.unref();
   }
@@ -59,7 +53,7 @@ export class Prober {
   #record(roundTripMs: number, remoteMs: number): void {
     const before = this.#smoothedMs ?? roundTripMs;
     this.#smoothedMs = SMOOTHING * before + (1 - SMOOTHING) * roundTripMs;
-    this.#context.stats.counters(this.#peerId).roundTripSeconds.add(roundTripMs / 1_000);
+    this.#link.counters.roundTripSeconds.add(roundTripMs / 1_000);
     const driftMs = Date.now() - roundTripMs / 2 - remoteMs;
     // The peer may have read its clock at any point of the round trip.
     if (Math.abs(driftMs) > DRIFT_WARNING_MS + roundTripMs / 2) {
@@ -69,11 +63,11 @@ export class Prober {
 
   /** @returns the peer's time, in milliseconds since 1970. */
   async #fetchTime(): Promise<number> {
-    const target = this.#picker.pick();
+    const target = this.#link.picker.pick();
     const request = { method: "GET", path: "/raft/probing", responseBytesMax: RESPONSE_BYTES_MAX } as const;
     const options = {
-      ...this.#context.dialOptions(target),
-      pool: this.#context.pool,
+      ...this.#link.context.dialOptions(target),
+      pool: this.#link.context.pool,
       timeoutMs: INTERVAL_MS,
       signal: this.#abort.signal,
     };
@@ -88,9 +82,9 @@ export class Prober {
     const now = performance.now();
     if (now - this.#loggedAt[kind] < LOG_INTERVAL_MS) return;
     this.#loggedAt[kind] = now;
-    this.#context.logger.warn(msg, {
+    this.#link.context.logger.warn(msg, {
       "round-tripper-name": "ROUND_TRIPPER_RAFT_MESSAGE",
-      "remote-peer-id": formatId(this.#peerId),
+      "remote-peer-id": formatId(this.#link.id),
       rtt: this.#smoothedMs === undefined ? "unknown" : `${this.#smoothedMs.toFixed(3)}ms`,
       ...fields,
     });

@@ -5,9 +5,8 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { RefusedError } from "#lib/errors.ts";
+import { orRefusal, RefusedError } from "#lib/errors.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
-import type { Message } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
@@ -70,33 +69,22 @@ export class RaftHandler {
       this.#refuse(request, response, status, "error reading raft message", error.message);
       return;
     }
-    let m: Message;
-    try {
-      m = decodeBounded(body);
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error;
-      this.#refuse(request, response, 400, "error unmarshalling raft message", error.message);
+    const m = orRefusal(() => decodeBounded(body));
+    if (m instanceof RefusedError) {
+      this.#refuse(request, response, 400, "error unmarshalling raft message", m.message);
       return;
     }
     this.#context.stats.counters(m.from).receivedBytes += body.length;
     const refusal = this.#context.deliver(m);
-    if (refusal !== undefined) {
-      this.#refuse(request, response, 500, "error processing raft message", refusal);
-      return;
-    }
-    response.writeHead(204);
-    response.end();
+    if (refusal === undefined) response.writeHead(204).end();
+    else this.#refuse(request, response, 500, "error processing raft message", refusal);
   }
 
   async #snapshot(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
     const outcome = await this.#snapshots.receive(request);
-    if (outcome.status === 204) {
-      response.writeHead(204);
-      response.end();
-    } else {
-      this.#refuse(request, response, outcome.status, outcome.text, outcome.text);
-    }
+    if (outcome.status === 204) response.writeHead(204).end();
+    else this.#refuse(request, response, outcome.status, outcome.text, outcome.text);
   }
 
   #stream(path: string, request: IncomingMessage, response: ServerResponse): void {

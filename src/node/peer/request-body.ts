@@ -36,6 +36,12 @@ export class ByteBudget {
   }
 }
 
+export interface BodyLimits {
+  /** The longest pause in a body. */
+  readonly silenceMs: number;
+  readonly budget: ByteBudget;
+}
+
 /** Yields a body's chunks. Time spent by the consumer does not count as silence. @throws BodyError silent, broken */
 export async function* chunksOf(request: IncomingMessage, silenceMs: number): AsyncGenerator<Uint8Array> {
   // A consumer that stops early must still be able to respond.
@@ -45,6 +51,10 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
     isSilent = true;
     request.destroy();
   };
+  const cutOff = (cause?: unknown): BodyError =>
+    isSilent
+      ? new BodyError("silent", `no data received for ${silenceMs} ms`, { cause })
+      : new BodyError("broken", "unexpected EOF", { cause });
   try {
     for (;;) {
       const timer = new IoTimeout(silenceMs, end);
@@ -52,19 +62,14 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
       try {
         next = await pieces.next();
       } catch (error) {
-        if (isSilent) throw new BodyError("silent", `no data received for ${silenceMs} ms`, { cause: error });
-        throw new BodyError("broken", "unexpected EOF", { cause: error });
+        throw cutOff(error);
       } finally {
         timer.clear();
       }
       if (next.done === true) break;
       yield plainBytes(next.value);
     }
-    if (!request.complete) {
-      throw isSilent
-        ? new BodyError("silent", `no data received for ${silenceMs} ms`)
-        : new BodyError("broken", "unexpected EOF");
-    }
+    if (!request.complete) throw cutOff();
   } finally {
     await pieces.return?.();
   }
@@ -73,9 +78,8 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
 /** Reads a whole body, which is charged to the budget until it is complete. @throws BodyError */
 export async function readRequest(
   request: IncomingMessage,
-  limits: { readonly bytesMax: number; readonly silenceMs: number; readonly budget: ByteBudget },
+  { bytesMax, silenceMs, budget }: BodyLimits & { readonly bytesMax: number },
 ): Promise<Uint8Array> {
-  const { bytesMax, silenceMs, budget } = limits;
   const body = new BodyBuffer();
   let bytes = 0;
   try {

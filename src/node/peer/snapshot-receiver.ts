@@ -28,11 +28,6 @@ export interface SnapshotOutcome {
 
 const TOO_MANY = "too many concurrent incoming snapshots";
 
-interface SnapshotMessage {
-  readonly message: Message;
-  readonly snapshot: Snapshot;
-}
-
 export class SnapshotReceiver {
   readonly #context: TransportContext;
   readonly #databaseBytesMax: number;
@@ -47,14 +42,6 @@ export class SnapshotReceiver {
   async receive(request: IncomingMessage): Promise<SnapshotOutcome> {
     if (this.#receiving >= RECEIVING_MAX) return { status: 503, text: TOO_MANY };
     this.#receiving += 1;
-    try {
-      return await this.#take(request);
-    } finally {
-      this.#receiving -= 1;
-    }
-  }
-
-  async #take(request: IncomingMessage): Promise<SnapshotOutcome> {
     const startedAt = performance.now();
     const body = chunksOf(request, this.#context.readTimeoutMs);
     let held = 0;
@@ -71,13 +58,16 @@ export class SnapshotReceiver {
         frames.queue.push(chunk.value);
         bytes = frames.next();
       }
-      const received = snapshotMessageOf(decodeBounded(bytes));
-      if (received === undefined) return { status: 400, text: "wrong raft message type" };
-      return await this.#install(received, frames.queue.takeAll(), body, startedAt);
+      const message = decodeBounded(bytes);
+      const { type, snapshot } = message;
+      if (type !== MessageType.snap || snapshot === undefined)
+        return { status: 400, text: "wrong raft message type" };
+      return await this.#install(message, snapshot, frames.queue.takeAll(), body, startedAt);
     } catch (error) {
       if (!(error instanceof BodyError || error instanceof RefusedError)) throw error;
       return { status: 400, text: `failed to decode raft message (${error.message})` };
     } finally {
+      this.#receiving -= 1;
       this.#budget.give(held);
       await body.return(undefined);
     }
@@ -85,7 +75,8 @@ export class SnapshotReceiver {
 
   /** @param buffered The database bytes that arrived together with the message. */
   async #install(
-    { message, snapshot }: SnapshotMessage,
+    message: Message,
+    snapshot: Snapshot,
     buffered: readonly Uint8Array[],
     rest: AsyncIterable<Uint8Array>,
     startedAt: number,
@@ -131,9 +122,4 @@ export class SnapshotReceiver {
     logger.info("received and saved database snapshot", { ...about, "incoming-snapshot-size-bytes": bytes });
     return { status: 204, text: "" };
   }
-}
-
-function snapshotMessageOf(message: Message): SnapshotMessage | undefined {
-  const { type, snapshot } = message;
-  return type === MessageType.snap && snapshot !== undefined ? { message, snapshot } : undefined;
 }

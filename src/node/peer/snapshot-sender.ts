@@ -14,10 +14,9 @@ import { failureText } from "#wire/client/failure-text.ts";
 import { responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { Writer } from "#wire/proto/wire.ts";
-import type { PeerStatus } from "./peer-status.ts";
+import { type PeerLink } from "./peer-link.ts";
 import { writeFrame } from "./streams/message-stream.ts";
 import type { TransportContext } from "./transport-context.ts";
-import type { UrlPicker } from "./url-picker.ts";
 
 /** Concurrent transfers to all peers. A further one fails at once, and Raft retries it later. */
 const IN_FLIGHT_MAX = 16;
@@ -27,12 +26,6 @@ const INSTALL_GRACE_MS = 30_000;
 const INSTALL_MS_PER_MEGABYTE = 60;
 /** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
-
-export interface SnapshotTarget {
-  readonly id: bigint;
-  readonly picker: UrlPicker<DialTarget>;
-  readonly status: PeerStatus;
-}
 
 export class SnapshotSender {
   readonly #context: TransportContext;
@@ -50,9 +43,9 @@ export class SnapshotSender {
   }
 
   /** Reports the result to the sink. */
-  async send(target: SnapshotTarget, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
-    const { sink, stats, logger } = this.#context;
-    const counters = stats.counters(target.id);
+  async send(target: PeerLink, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
+    const { sink, logger } = this.#context;
+    const { counters } = target;
     const about = {
       "snapshot-index": must(m.snapshot, () => "a snapshot message has no snapshot").index,
       "remote-peer-id": formatId(target.id),
@@ -88,13 +81,13 @@ export class SnapshotSender {
     if (!this.#isClosed) this.#end(target, url, failure);
   }
 
-  #end(target: SnapshotTarget, url: DialTarget, failure: string | undefined): void {
+  #end(target: PeerLink, url: DialTarget, failure: string | undefined): void {
     const { sink } = this.#context;
     if (failure === undefined) {
-      target.status.activate();
+      target.activate();
     } else {
       target.picker.unreachable(url);
-      target.status.deactivate("post", "sendMsgSnap", failure);
+      target.deactivate("post", "sendMsgSnap", failure);
       sink.reportUnreachable(target.id);
     }
     sink.reportSnapshot(target.id, failure === undefined ? "finished" : "failed");

@@ -7,8 +7,10 @@ import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 import type { ConnectionPool } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { messagesToSend } from "./channel-choice.ts";
-import { Peer, RemotePeer } from "./peer.ts";
-import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
+import { Peer } from "./peer.ts";
+import { PeerLink } from "./peer-link.ts";
+import { Pipeline } from "./pipeline.ts";
+import type { PeerTransportOptions } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamType } from "./streams/stream-codec.ts";
@@ -19,12 +21,13 @@ const REMOTES_MAX = 64;
 /** Keep-alive frames per read timeout. */
 const BEATS = 3;
 
-export class HttpTransport implements PeerTransport, PeerDirectory {
+export class PeerTransport implements PeerDirectory {
   readonly #context: TransportContext;
   readonly #handler: RaftHandler;
   readonly #snapshots: SnapshotSender;
   readonly #peers = new Map<bigint, Peer>();
-  readonly #remotes = new Map<bigint, RemotePeer>();
+  /** Senders that are not in our configuration yet (etcd `rafthttp/remote.go`). */
+  readonly #remotes = new Map<bigint, Pipeline>();
   /** Removed peers that are still shutting down. */
   readonly #stopping = new Set<Promise<void>>();
   readonly #beats: NodeJS.Timeout;
@@ -43,6 +46,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     this.#beats.unref();
   }
 
+  /** The `X-Server-Version` that each member last sent. It is known before that member's first message. */
   get peerVersions(): ReadonlyMap<bigint, string> {
     return this.#context.peerVersions;
   }
@@ -52,10 +56,15 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     return this.#context.pool;
   }
 
+  /** Transfers that are running or succeeded in the last 30 s. The log must not be compacted during them. */
   get snapshotsInFlight(): number {
     return this.#snapshots.inFlight;
   }
 
+  /**
+   * Never blocks. Messages that cannot be queued are dropped and reported to the sink. Local messages and messages to
+   * ID 0 are skipped. Snapshots need `sendSnapshot`.
+   */
   send(messages: readonly Message[]): void {
     const now = Date.now();
     const touched = new Set<Peer>();
@@ -71,13 +80,18 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     for (const peer of touched) peer.flush();
   }
 
+  /**
+   * Sends a snapshot in its own request and reports the result to the sink.
+   * @param database Produces the v3 data as a bbolt file when the transfer begins.
+   */
   sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void {
     const peer = this.#peers.get(m.to);
     // The sink must not be called synchronously.
     if (peer === undefined) queueMicrotask(() => this.#context.sink.reportSnapshot(m.to, "failed"));
-    else void this.#snapshots.send(peer, m, database);
+    else void this.#snapshots.send(peer.link, m, database);
   }
 
+  /** Allows replies to a member that is not in the applied configuration yet. */
   addRemote(id: bigint, peerUrls: readonly string[]): void {
     if (this.#isClosed || id === this.#context.id || this.#peers.has(id) || this.#remotes.has(id)) return;
     const urls = this.#usable(id, peerUrls);
@@ -87,7 +101,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
       remote.stop();
       this.#remotes.delete(oldest);
     }
-    this.#remotes.set(id, new RemotePeer(this.#context, id, urls));
+    this.#remotes.set(id, new Pipeline(new PeerLink(this.#context, id, urls)));
     this.#log("added new remote peer", id, peerUrls);
   }
 
@@ -110,10 +124,11 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     }
     const urls = this.#usable(id, peerUrls);
     if (urls.length === 0) return;
-    peer.update(urls);
+    peer.link.picker.update(urls);
     this.#log("updated remote peer", id, peerUrls);
   }
 
+  /** Later stream requests from this ID get 410 if `PeerSink.isRemoved` is true for it. */
   removePeer(id: bigint): void {
     // A snapshot removes all peers and adds them again. Their versions must outlast that.
     if (this.#context.sink.isRemoved(id)) this.#context.peerVersions.delete(id);
@@ -129,14 +144,17 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     this.#log("removed remote peer", id, []);
   }
 
+  /** Called before the members of an installed snapshot are added. */
   removeAllPeers(): void {
     for (const id of this.#peers.keys()) this.removePeer(id);
   }
 
+  /** The `performance.now()` time since which the peer is connected, or undefined. */
   activeSince(id: bigint): number | undefined {
-    return this.#peers.get(id)?.status.activeSince;
+    return this.#peers.get(id)?.link.activeSince;
   }
 
+  /** @returns false for paths outside `/raft`. */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     return this.#handler.handle(request, response);
   }
@@ -155,6 +173,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     else peer.attach(type, response);
   }
 
+  /** Closes all connections and drops queued messages. */
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#beats);

@@ -57,7 +57,7 @@ export type Effect =
   /** These messages may be sent immediately. */
   | { readonly type: "send"; readonly messages: readonly Message[] }
   /** Send a snapshot to a peer, then call `Replica.reportSnapshot`. */
-  | { readonly type: "sendSnapshot"; readonly message: Message }
+  | { readonly type: "sendSnapshot"; readonly message: Message; readonly index: number }
   /**
    * Concatenate the pieces, over any number of turns, then call `Replica.snapshotGathered`. Only one is in progress at
    * a time. If `isForPeers` is set, take a view of the backend now, while it is at `index`.

@@ -389,7 +389,8 @@ export class Replica {
 
   #send(m: Message): void {
     if (this.cluster.isRemoved(m.to)) return;
-    if (m.type === MessageType.snap) this.#effects.add({ type: "sendSnapshot", message: m });
+    if (m.type === MessageType.snap && m.snapshot !== undefined)
+      this.#effects.add({ type: "sendSnapshot", message: m, index: m.snapshot.index });
     else if (!this.#withholds(m)) this.#effects.send(m);
   }
 

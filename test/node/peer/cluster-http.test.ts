@@ -1,15 +1,7 @@
 import { createServer, type RequestListener } from "node:http";
 import { expect, test } from "vitest";
-import {
-  getDowngradeEnabled,
-  getMembers,
-  getVersion,
-  ID_NOT_FOUND,
-  LEARNER_NOT_READY,
-  NOT_LEARNER,
-  promoteMember,
-} from "#node/peer/cluster-http.ts";
-
+import { CHANGE_REFUSALS, CHECK_REFUSALS } from "#node/membership/refusal.ts";
+import { getDowngradeEnabled, getMembers, getVersion, promoteMember } from "#node/peer/cluster-http.ts";
 import { listen } from "./support/serve.ts";
 
 const OPTIONS = { tls: undefined, timeoutMs: 10_000 };
@@ -78,9 +70,9 @@ test("getDowngradeEnabled parses true and false, and takes the 404 of etcd 3.4 a
 
 test.for([
   [200, `[${MEMBER}]`, "promoted"],
-  [404, ID_NOT_FOUND, "idNotFound"],
-  [412, NOT_LEARNER, "notLearner"],
-  [412, LEARNER_NOT_READY, "learnerNotReady"],
+  [404, CHANGE_REFUSALS.idNotFound, "idNotFound"],
+  [412, CHANGE_REFUSALS.notLearner, "notLearner"],
+  [412, CHECK_REFUSALS.learnerNotReady, "learnerNotReady"],
   [412, "something else", "failed"],
   [500, '{"message":"Internal Server Error"}', "failed"],
   [200, "no JSON", "failed"],

@@ -47,7 +47,7 @@ export class BackendMaintenance implements DatabasePort {
     this.#reads = new DatabaseReads(() => replica.v3);
     this.hashes = new KeyspaceHashes(() => replica.v3, this.#reads, logger);
     this.peerDatabases = new PeerDatabases(logger);
-    this.#commits = new CommitSchedule({ intervalMs: config.batchIntervalMs, limit: config.batchLimit });
+    this.#commits = new CommitSchedule(config);
     this.#pump = new WatchPump(this.watches, failed);
     this.#compaction = new CompactionRunner({
       slice: () => {
@@ -104,17 +104,16 @@ export class BackendMaintenance implements DatabasePort {
 
   async defragment(): Promise<void> {
     const { replica } = this.#options;
-    const logger = this.#options.logger.named("node/member/maintenance/backend-maintenance");
     const startedAt = performance.now();
     const before = { size: replica.v3.backend.size, inUse: replica.v3.backend.sizeInUse };
     this.isDefragmenting = true;
-    logger.info("starting defragment");
+    this.#log.info("starting defragment");
     try {
       await asRpc(replica.v3.backend.defragment());
     } finally {
       this.isDefragmenting = false;
     }
-    logger.info("finished defragment", {
+    this.#log.info("finished defragment", {
       "current-db-size-bytes": replica.v3.backend.size,
       "current-db-size-bytes-diff": replica.v3.backend.size - before.size,
       "current-db-size-in-use-bytes": replica.v3.backend.sizeInUse,

@@ -2,26 +2,26 @@
  * Commits the backend a while after the first change (`--backend-batch-interval`) or after many changes
  * (`--backend-batch-limit`). The WAL makes changes durable. A commit only shortens the replay after a restart.
  */
+
+import { type V3Config } from "#node/config/v3-config.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 
-export interface CommitScheduleOptions {
-  readonly intervalMs: number;
-  readonly limit: number;
-}
+type Limits = Pick<V3Config, "batchIntervalMs" | "batchLimit">;
 
 export class CommitSchedule {
-  readonly #options: CommitScheduleOptions;
+  readonly #limits: Limits;
   #timer: NodeJS.Timeout | undefined = undefined;
 
-  constructor(options: CommitScheduleOptions) {
-    this.#options = options;
+  constructor(limits: Limits) {
+    this.#limits = limits;
   }
 
   /** Call whenever the backend may have changed. */
   changed(backend: Backend): void {
     const { changes } = backend;
-    if (changes >= this.#options.limit) this.#commit(backend);
-    else if (changes > 0) this.#timer ??= setTimeout(() => this.#commit(backend), this.#options.intervalMs);
+    if (changes >= this.#limits.batchLimit) this.#commit(backend);
+    else if (changes > 0)
+      this.#timer ??= setTimeout(() => this.#commit(backend), this.#limits.batchIntervalMs);
   }
 
   /** Cancels the scheduled commit. Call before the backend is replaced. */

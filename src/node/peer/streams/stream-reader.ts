@@ -5,15 +5,13 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
+import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
-import type { DialTarget } from "#wire/client/dial-target.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { plainBytes, responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
-import type { PeerStatus } from "../peer-status.ts";
-import type { TransportContext } from "../transport-context.ts";
-import type { UrlPicker } from "../url-picker.ts";
+import { type PeerLink } from "../peer-link.ts";
 import { hasStreams } from "../versions.ts";
 import { MessageDecoder } from "./message-stream.ts";
 import { MsgAppDecoder } from "./msgapp-stream.ts";
@@ -24,33 +22,20 @@ import { STREAM_NAMES } from "./stream-writer.ts";
 const DIAL_INTERVAL_MS = 100;
 
 export class StreamReader {
-  readonly #context: TransportContext;
-  readonly #peerId: bigint;
+  readonly #link: PeerLink;
   readonly #type: StreamType;
-  readonly #picker: UrlPicker<DialTarget>;
-  readonly #status: PeerStatus;
-  readonly #onMessage: (m: Message) => void;
+  readonly #deliver: (m: Message) => void;
   readonly #log: DebouncedLog;
   #isStopped = false;
   #outgoing: ClientRequest | undefined = undefined;
   /** Ends the wait for the next attempt. */
   #wake: () => void = () => {};
 
-  constructor(
-    context: TransportContext,
-    peerId: bigint,
-    type: StreamType,
-    picker: UrlPicker<DialTarget>,
-    status: PeerStatus,
-    deliver: (m: Message) => void,
-  ) {
-    this.#onMessage = deliver;
-    this.#context = context;
-    this.#peerId = peerId;
+  constructor(link: PeerLink, type: StreamType, deliver: (m: Message) => void) {
+    this.#deliver = deliver;
+    this.#link = link;
     this.#type = type;
-    this.#picker = picker;
-    this.#status = status;
-    this.#log = debouncedLog(context.logger);
+    this.#log = debouncedLog(link.context.logger);
   }
 
   /** Resolves when the reader has been stopped. */
@@ -79,25 +64,29 @@ export class StreamReader {
   }
 
   async #attempt(): Promise<void> {
-    const { id } = this.#context;
-    const url = this.#picker.pick();
+    const { id } = this.#link.context;
+    const url = this.#link.picker.pick();
     const path = `/raft/stream/${this.#type}/${formatId(id)}`;
-    const outgoing = this.#context.request(url, "GET", path, { "X-Raft-To": formatId(this.#peerId) });
+    const outgoing = this.#link.context.request(url, "GET", path, { "X-Raft-To": formatId(this.#link.id) });
     this.#outgoing = outgoing;
     let action: "dial" | "read" = "dial";
     try {
       outgoing.end();
       const response = await responseOf(outgoing);
       await this.#checkResponse(response);
-      this.#context.recordVersion(this.#peerId, response);
+      this.#link.context.recordVersion(this.#link.id, response);
       action = "read";
       await this.#read(response);
     } catch (error) {
       if (this.#isStopped) return;
       const reason = failureText(error);
-      if (action === "dial") this.#picker.unreachable(url);
-      else this.#logLost(reason);
-      this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
+      if (action === "dial") this.#link.picker.unreachable(url);
+      else
+        this.#log("warn", "lost TCP streaming connection with remote peer", {
+          ...this.#about,
+          error: reason,
+        });
+      this.#link.deactivate(action, STREAM_NAMES[this.#type], reason);
     } finally {
       outgoing.destroy();
       this.#outgoing = undefined;
@@ -111,39 +100,36 @@ export class StreamReader {
     if (!hasStreams(typeof version === "string" ? version : undefined))
       throw new Error("unsupported stream type");
     if (status === 410) {
-      this.#context.sink.removedSelf();
+      this.#link.context.sink.removedSelf();
       throw new Error("the member has been permanently removed from the cluster");
     }
     if (status === 404)
       throw new Error(
-        `peer ${formatId(this.#peerId)} failed to find local node ${formatId(this.#context.id)}`,
+        `peer ${formatId(this.#link.id)} failed to find local node ${formatId(this.#link.context.id)}`,
       );
-    if (status === 412) await this.#context.checkAccepted(response, this.#peerId);
+    if (status === 412) await this.#link.context.checkAccepted(response, this.#link.id);
     if (status !== 200) throw new Error(`unhandled http status ${status}`);
   }
 
   /** Delivers messages until the stream ends, and then throws the reason. */
   async #read(response: IncomingMessage): Promise<void> {
-    const { id, messageBytesMax } = this.#context;
+    const { id, messageBytesMax } = this.#link.context;
     const decoder: StreamDecoder =
       this.#type === "message"
         ? new MessageDecoder(messageBytesMax)
-        : new MsgAppDecoder(id, this.#peerId, messageBytesMax);
-    this.#status.activate();
-    this.#log("info", "established TCP streaming connection with remote peer", {
-      "stream-reader-type": STREAM_NAMES[this.#type],
-      "local-member-id": formatId(id),
-      "remote-peer-id": formatId(this.#peerId),
-    });
-    const counters = this.#context.stats.counters(this.#peerId);
+        : new MsgAppDecoder(id, this.#link.id, messageBytesMax);
+    this.#link.activate();
+    this.#log("info", "established TCP streaming connection with remote peer", this.#about);
+    const counters = this.#link.counters;
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
         counters.receivedBytes += chunk.length;
         // Unlike in etcd, one failed request cannot leave a connected peer inactive, which would block member changes.
-        this.#status.activate();
+        this.#link.activate();
         decoder.push(plainBytes(chunk));
         try {
-          for (let m = decoder.next(); m !== undefined; m = decoder.next()) this.#deliver(m);
+          for (let m = decoder.next(); m !== undefined; m = decoder.next())
+            if (!this.#isStopped) this.#deliver(m);
         } catch (error) {
           // A bug in our message handling must not be treated as a connection failure.
           if (!(error instanceof RefusedError)) throw error;
@@ -158,16 +144,7 @@ export class StreamReader {
     throw new Error("EOF");
   }
 
-  #deliver(m: Message): void {
-    if (!this.#isStopped) this.#onMessage(m);
-  }
-
-  #logLost(error: string): void {
-    this.#log("warn", "lost TCP streaming connection with remote peer", {
-      "stream-reader-type": STREAM_NAMES[this.#type],
-      "local-member-id": formatId(this.#context.id),
-      "remote-peer-id": formatId(this.#peerId),
-      error,
-    });
+  get #about(): LogFields {
+    return { "stream-reader-type": STREAM_NAMES[this.#type], ...this.#link.about };
   }
 }

@@ -4,14 +4,12 @@
  */
 
 import type { ServerResponse } from "node:http";
+import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { Writer } from "#wire/proto/wire.ts";
 import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
-import type { FollowerStats } from "../follower-stats.ts";
-import type { PeerStatus } from "../peer-status.ts";
-import type { TransportContext } from "../transport-context.ts";
+import { type PeerLink } from "../peer-link.ts";
 import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
@@ -48,29 +46,17 @@ interface Attached {
 }
 
 export class StreamWriter {
-  readonly #context: TransportContext;
-  readonly #peerId: bigint;
+  readonly #link: PeerLink;
   readonly #type: StreamType;
-  readonly #status: PeerStatus;
-  readonly #followerStats: FollowerStats;
   readonly #log: DebouncedLog;
   #attached: Attached | undefined = undefined;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
 
-  constructor(
-    context: TransportContext,
-    peerId: bigint,
-    type: StreamType,
-    status: PeerStatus,
-    followerStats: FollowerStats,
-  ) {
-    this.#context = context;
-    this.#peerId = peerId;
+  constructor(link: PeerLink, type: StreamType) {
+    this.#link = link;
     this.#type = type;
-    this.#status = status;
-    this.#followerStats = followerStats;
-    this.#log = debouncedLog(context.logger);
+    this.#log = debouncedLog(link.context.logger);
   }
 
   get isAttached(): boolean {
@@ -85,7 +71,7 @@ export class StreamWriter {
       return;
     }
     const hadOne = this.#attached !== undefined;
-    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
+    if (this.#detach()) this.#link.context.sink.reportUnreachable(this.#link.id);
     const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
     const attached: Attached = {
       response,
@@ -98,10 +84,9 @@ export class StreamWriter {
     this.#attached = attached;
     response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
     response.on("error", (error) => this.#lost(attached, "write", error.message));
-    const about = this.#about();
-    if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", about);
-    this.#log("info", "established TCP streaming connection with remote peer", about);
-    this.#status.activate();
+    if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", this.#about);
+    this.#log("info", "established TCP streaming connection with remote peer", this.#about);
+    this.#link.activate();
   }
 
   /** @returns false if the message was dropped. Messages are buffered until `flush`. */
@@ -131,7 +116,7 @@ export class StreamWriter {
     this.#write(attached);
     if (this.#type === "message") return;
     const each = (performance.now() - startedAt) / count;
-    for (let i = 0; i < count; i += 1) this.#followerStats.succeeded(each);
+    for (let i = 0; i < count; i += 1) this.#link.followerStats?.succeeded(each);
   }
 
   /** Sends a keep-alive frame or detects a stalled write. Call it every `intervalMs`. */
@@ -141,8 +126,8 @@ export class StreamWriter {
     if (attached.inFlight === 0) {
       attached.encoder.heartbeat(attached.out);
       this.#write(attached);
-    } else if (attached.stalledBeats++ * intervalMs >= this.#context.writeTimeoutMs) {
-      this.#lost(attached, "heartbeat", `the peer read no data for ${this.#context.writeTimeoutMs} ms`);
+    } else if (attached.stalledBeats++ * intervalMs >= this.#link.context.writeTimeoutMs) {
+      this.#lost(attached, "heartbeat", `the peer read no data for ${this.#link.context.writeTimeoutMs} ms`);
     }
   }
 
@@ -161,7 +146,7 @@ export class StreamWriter {
       if (error !== null && error !== undefined) return;
       attached.inFlight -= length;
       attached.stalledBeats = 0;
-      this.#context.stats.counters(this.#peerId).sentBytes += length;
+      this.#link.counters.sentBytes += length;
       if (attached === this.#attached) this.#drain(attached);
     });
   }
@@ -184,10 +169,10 @@ export class StreamWriter {
 
   #lost(attached: Attached, action: string, reason: string): void {
     if (attached !== this.#attached) return;
-    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
-    this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
-    this.#context.stats.counters(this.#peerId).sentFailures += 1;
-    this.#log("warn", "lost TCP streaming connection with remote peer", this.#about());
+    if (this.#detach()) this.#link.context.sink.reportUnreachable(this.#link.id);
+    this.#link.deactivate(action, STREAM_NAMES[this.#type], reason);
+    this.#link.counters.sentFailures += 1;
+    this.#log("warn", "lost TCP streaming connection with remote peer", this.#about);
   }
 
   /** @returns true if unsent messages were lost. */
@@ -202,12 +187,8 @@ export class StreamWriter {
     return hasLosses;
   }
 
-  #about(): Readonly<Record<string, string>> {
-    return {
-      "stream-writer-type": STREAM_NAMES[this.#type],
-      "local-member-id": formatId(this.#context.id),
-      "remote-peer-id": formatId(this.#peerId),
-    };
+  get #about(): LogFields {
+    return { "stream-writer-type": STREAM_NAMES[this.#type], ...this.#link.about };
   }
 }
 

@@ -6,9 +6,9 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
-import type { PeerSink, PeerTransport } from "#node/peer/ports.ts";
+import type { PeerSink } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
-import { HttpTransport } from "#node/peer/transport.ts";
+import { PeerTransport } from "#node/peer/transport.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { type Entry, type Message, MessageType, NO_BYTES, type Snapshot } from "#raft/message.ts";
@@ -98,7 +98,7 @@ export class RaftMember implements PeerSink {
       random: (limit) => Math.floor(Math.random() * limit),
     });
     this.stats = new PeerStats(this.id, name, Date.now());
-    this.transport = new HttpTransport({
+    this.transport = new PeerTransport({
       memberId: this.id,
       clusterId: founded.id,
       peerUrls: self.peerUrls,

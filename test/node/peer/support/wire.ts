@@ -4,9 +4,9 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { PeerSink, PeerTransport, PeerTransportOptions } from "#node/peer/ports.ts";
+import type { PeerSink, PeerTransportOptions } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
-import { HttpTransport } from "#node/peer/transport.ts";
+import { PeerTransport } from "#node/peer/transport.ts";
 import { type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
 
 export const CLUSTER = 0xc1a5n;
@@ -111,7 +111,7 @@ export async function openWire(id: bigint, options: Partial<PeerTransportOptions
   const url = `http://127.0.0.1:${port}`;
   const sink = new Recorder();
   const stats = new PeerStats(id, `m${id}`, Date.now());
-  const transport = new HttpTransport({
+  const transport = new PeerTransport({
     memberId: id,
     clusterId: CLUSTER,
     peerUrls: [url],
