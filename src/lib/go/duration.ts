@@ -27,7 +27,7 @@ export function parseGoDuration(given: string): number {
   let total = 0;
   for (const [, amount, unit = ""] of parts) {
     if (unit === "") return invalid("missing unit in");
-    const size = UNIT_MS[unit];
+    const size = Object.hasOwn(UNIT_MS, unit) ? UNIT_MS[unit] : undefined;
     if (size === undefined) return invalid(`unknown unit ${JSON.stringify(unit)} in`);
     total += Number(amount) * size;
   }

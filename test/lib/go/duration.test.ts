@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatGoDuration } from "#lib/go/duration.ts";
+import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 
 test.for([
   [0, "0s"],
@@ -15,4 +15,8 @@ test.for([
   [1_234.567891, "1.234567891s"],
 ] as const)("%d ms is formatted as %s", ([ms, text]) => {
   expect(formatGoDuration(ms)).toBe(text);
+});
+
+test("a unit that is named like a property of every object is unknown", () => {
+  expect(() => parseGoDuration("1constructor")).toThrow('unknown unit "constructor"');
 });
