@@ -7,8 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
-import type { Logger } from "#lib/log/logger.ts";
-import { type LogFields } from "#lib/log/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
@@ -172,7 +171,10 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.#scheduleTurn();
     const ticket = this.replica.requests.proposeV3(kind, request, caller);
     // A response has the same kind as its request.
-    return this.#answers.responded(ticket) as Promise<V3Responses[K]>;
+    const responded = this.#answers.responded(ticket) as Promise<V3Responses[K]>;
+    if (kind !== "compaction") return responded;
+    // Every member starts a thread for a compaction's hash. Waiting for ours makes the client pay for that work.
+    return responded.then((response) => this.database.hashes.stored().then(() => response));
   }
 
   linearize(): Promise<void> {

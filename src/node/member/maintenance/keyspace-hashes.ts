@@ -13,6 +13,8 @@ import type { DatabaseReads } from "./database-reads.ts";
 
 /** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
 const KEPT_MAX = 10;
+/** A large database takes longer to hash than the client of a compaction should wait. */
+const STORED_WAIT_MS_MAX = 500;
 
 /** The hash of the keyspace up to a compacted revision. */
 export interface CompactionHash {
@@ -27,6 +29,7 @@ export class KeyspaceHashes {
   readonly #reads: DatabaseReads;
   readonly #log: Logger;
   #kept: readonly CompactionHash[] = [];
+  #latest = Promise.resolve();
 
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.#machine = machine;
@@ -72,7 +75,20 @@ export class KeyspaceHashes {
   }
 
   /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
-  async compacted(revision: number, before: number): Promise<void> {
+  compacted(revision: number, before: number): Promise<void> {
+    this.#latest = this.#store(revision, before);
+    return this.#latest;
+  }
+
+  /** Resolves when the hash of the latest compaction is stored or has failed, or after `STORED_WAIT_MS_MAX`. */
+  stored(): Promise<void> {
+    return new Promise((resolve) => {
+      setTimeout(resolve, STORED_WAIT_MS_MAX).unref();
+      void this.#latest.then(resolve);
+    });
+  }
+
+  async #store(revision: number, before: number): Promise<void> {
     // Without a thread, the hash would pause every upgraded member at the same moment.
     if (isUpgraded()) {
       this.#log.warn("skipped a compaction's hash after an upgrade; restart this member", { revision });

@@ -1,11 +1,31 @@
-import { expect, test, vi } from "vitest";
-import { createLogger } from "#lib/log/logger.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import { KeyspaceHashes } from "#node/member/maintenance/keyspace-hashes.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
+
+test("a compaction's client waits for the hash, but at most half a second", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const hash = Promise.withResolvers<number>();
+  const machine = { backend: { takeView: () => ({ hashKv: () => hash.promise, close() {} }) } };
+  const hashes = new KeyspaceHashes(() => machine as unknown as V3Machine, {} as DatabaseReads, silentLogger);
+  const released: string[] = [];
+
+  void hashes.compacted(5, -1);
+  void hashes.stored().then(() => released.push("late"));
+  await vi.advanceTimersByTimeAsync(499);
+  void hashes.stored().then(() => released.push("stored"));
+  expect(released).toEqual([]);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(released).toEqual(["late"]);
+  hash.resolve(7);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(released).toEqual(["late", "stored"]);
+});
 
 test("after an upgrade, a compaction does not scan the database, and the log asks for a restart", async () => {
   const takeView = vi.fn<() => unknown>(() => ({ hashKv: () => Promise.resolve(7), close() {} }));
