@@ -28,6 +28,7 @@ export const wallClock = new ExpiryClock({
     ),
 });
 
+/** Applies to all later jumps in this process. Until then, none is logged. */
 export function logClockJumps(logger: Logger): void {
   jumpLogger = logger;
 }

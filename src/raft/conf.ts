@@ -70,6 +70,7 @@ const NO_CONTEXT = new Uint8Array(0);
 /** The change that leaves a joint configuration. The leader proposes it if `autoLeave` is set. */
 export const LEAVE_JOINT: ConfChangeV2 = { version: 2, transition: "auto", changes: [], context: NO_CONTEXT };
 
+/** The request id is 0, as in the entries that no client waits for. */
 export function confChangeV1(
   type: ConfChangeType,
   nodeId: bigint,

@@ -13,6 +13,7 @@ import {
 import { COMPACTED, type Storage, UNAVAILABLE } from "./storage.ts";
 
 /** @template Missing Set by a subclass that builds its snapshots on request. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is chosen by `extends`, not inferred
 export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implements Storage {
   #hardState: HardState = EMPTY_HARD_STATE;
   #latest: Snapshot = { index: 0, term: 0, confState: EMPTY_CONF_STATE, data: NO_BYTES };

@@ -225,6 +225,7 @@ export function entrySize(entry: Entry): number {
   return 2 + 1 + varintSize(entry.term) + 1 + varintSize(entry.index) + payload;
 }
 
+/** The sum of `entrySize`. */
 export function entriesSize(entries: readonly Entry[]): number {
   let size = 0;
   for (const entry of entries) size += entrySize(entry);

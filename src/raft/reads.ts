@@ -11,6 +11,7 @@ import type { Raft } from "./raft.ts";
  */
 export const READS_WAITING_MAX = 4096;
 
+/** Starts a read. Its index arrives as a read state, or as a message if another member asked. */
 export function readIndex(raft: Raft, request: Message): void {
   if (raft.readsBeforeCommit.length + raft.readOnly.length >= READS_WAITING_MAX) {
     raft.logger.warn(() => `${hex(raft.id)} dropping index reading msg: ${READS_WAITING_MAX} are waiting`);

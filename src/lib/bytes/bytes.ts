@@ -1,5 +1,6 @@
 /** Equivalents of `Buffer.compare` and `Buffer.concat`, for modules that compile without Node. Pure. */
 
+/** Returns a negative number if `a` sorts first. A prefix sorts before the longer array. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at += 1) {

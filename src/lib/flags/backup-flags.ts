@@ -3,6 +3,7 @@ import { duration, type Flag, integer, text } from "./flags.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 
+/** A directory or `s3://BUCKET/PREFIX`. The default is empty. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
     if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;

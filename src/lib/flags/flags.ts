@@ -145,6 +145,7 @@ export function list<T = string>(
   return { type: "[]string", help, fallback: parse(shown), shown, placeholder, parse, acceptsEmptyVariable };
 }
 
+/** A switch. After `=`, it accepts the spellings of Go's `strconv.ParseBool`. */
 export function boolean(help: string, fallback = false): Flag<boolean> {
   const parse = (given: string): boolean => {
     const value = parseGoBool(given);

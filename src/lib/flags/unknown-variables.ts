@@ -28,6 +28,7 @@ export function unknownVariables(
     .filter((name) => !known.has(name) && name !== SECRET_VARIABLE && !SERVICE_LINK_VARIABLE.test(name));
 }
 
+/** Suggests a known variable if one is spelt almost the same. */
 export function unknownVariableWarning(
   name: string,
   tables: readonly FlagGroups[],

@@ -84,6 +84,7 @@ export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
   return `${timestamp()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
 };
 
+/** Returns one JSON object and a newline. A field may replace `level`, `ts`, `caller` or `msg`. */
 export function jsonLine(level: LogThreshold, caller: string, msg: string, fields?: LogFields): string {
   const record = { level, ts: timestamp(), caller, msg, ...fields };
   // A replacer disables V8's fast path, and the service logs a line for every token.

@@ -41,6 +41,7 @@ const REPEAT_MS = 30_000;
 /** All warnings are forgotten when this many are remembered. */
 const WARNINGS_MAX = 64;
 
+/** The format remembers recent warnings to hide their repeats, so each output needs its own. */
 export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyOptions): LineFormat {
   const paint = (color: Color, text: string): string =>
     hasColor ? styleText(color, text, { validateStream: false }) : text;

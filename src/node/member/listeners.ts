@@ -8,8 +8,7 @@ import type { Socket } from "node:net";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import type { Logger } from "#lib/log/logger.ts";
-import { type LogFields } from "#lib/log/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import {

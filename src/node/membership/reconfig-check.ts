@@ -21,6 +21,7 @@ export interface ClusterHealth {
   activeSince(id: bigint): number | undefined;
 }
 
+/** A learner is also refused unless the healthy voting members would be a quorum after its promotion. */
 export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusal | undefined {
   const voters = votersOf(health.members);
   const started = voters.filter(isStarted).length;
@@ -32,6 +33,7 @@ export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusa
   return voters.length === 1 || healthyCount(voters, health) >= quorumOf(size) ? undefined : "unhealthy";
 }
 
+/** A learner can always be removed. */
 export function checkRemove(health: ClusterHealth, id: bigint): CheckRefusal | undefined {
   if (health.members.find((member) => member.id === id)?.isLearner === true) return undefined;
   const voters = votersOf(health.members);

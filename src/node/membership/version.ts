@@ -31,6 +31,7 @@ export function parseVersion(text: string): Version | undefined {
   };
 }
 
+/** The inverse of `parseVersion`. */
 export function formatVersion({ major, minor, patch, suffix }: Version): string {
   return `${major}.${minor}.${patch}${suffix}`;
 }

@@ -57,6 +57,7 @@ function parseHash(text: string): KeyspaceHash | undefined {
   return { type: "hash", revision, hash, compactRevision };
 }
 
+/** Responds with 400 for a compacted or future revision, and with 412 to another cluster. Never rejects. */
 export async function handleHashKv(
   hashKv: (revision: number) => Promise<KeyspaceHash>,
   clusterId: bigint,

@@ -54,6 +54,7 @@ export function readMembers(backend: Backend): readonly Member[] {
   return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
 }
 
+/** Whether the backend lists the id as a current or a removed member. */
 export function wasEverMember(backend: Backend, id: bigint): boolean {
   const key = formatId(id);
   return (backend.get("members", key) ?? backend.get("members_removed", key)) !== undefined;
@@ -65,6 +66,7 @@ export function storeRemoval(backend: Backend, id: bigint): void {
   backend.put("members_removed", key, REMOVED);
 }
 
+/** From 3.6 on, the cluster version is also the storage version. */
 export function storeVersion(backend: Backend, version: string): void {
   backend.put("cluster", VERSION, utf8Encode(version));
   if (isAtLeast(version, "3.6")) backend.put("meta", STORAGE_VERSION, utf8Encode(version));

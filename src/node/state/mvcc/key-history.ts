@@ -27,6 +27,7 @@ export interface View {
   readonly changes: number;
 }
 
+/** The value of `View.changes` for a whole revision. */
 export const ALL_CHANGES = 2 ** 30 - 1;
 
 /** A flat list of triples: main, packedSub, bytes. */
@@ -177,6 +178,7 @@ export class KeyHistory {
   }
 }
 
+/** Removes the tombstone bit (see `KeyHistory.packedSub`). */
 export const subOf = (packedSub: number): number =>
   (packedSub & 1) === 1 ? (packedSub - 1) / 2 : packedSub / 2;
 

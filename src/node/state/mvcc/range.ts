@@ -171,6 +171,7 @@ export const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded =
   encoded: request.keysOnly ? withoutValue(stored) : stored,
 });
 
+/** Whether the request has a minimum or maximum revision. */
 export const isFiltered = (request: RangeRequest): boolean =>
   request.minModRevision !== 0 ||
   request.maxModRevision !== 0 ||

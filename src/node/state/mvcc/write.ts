@@ -42,6 +42,7 @@ export type OpenWrite<Response> = Response & {
  */
 const ENTRY_READ_BYTES = 16_384;
 
+/** Returns a meter whose first step has room for only `ENTRY_READ_BYTES`. */
 export function entryMeter(): StepMeter {
   const meter = new StepMeter();
   meter.add(STEP_BYTES - ENTRY_READ_BYTES);

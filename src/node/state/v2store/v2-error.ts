@@ -17,8 +17,6 @@ export const V2_ERRORS = {
   refreshValue: { code: 211, message: "Value provided on refresh", status: 400 },
   refreshTtlRequired: { code: 212, message: "A TTL must be provided on refresh", status: 400 },
   raftInternal: { code: 300, message: "Raft Internal Error", status: 500 },
-  leaderElect: { code: 301, message: "During Leader Election", status: 500 },
-  watcherCleared: { code: 400, message: "watcher is cleared due to etcd recovery", status: 400 },
   eventIndexCleared: {
     code: 401,
     message: "The event in requested index is outdated and cleared",

@@ -6,6 +6,7 @@ import { isHiddenName, type TreeNode } from "./tree-node.ts";
 
 const SECOND = 1_000_000_000n;
 
+/** @param nodes The children to list, which the caller may fill in later. */
 export function viewOf(node: TreeNode, now: bigint, nodes: readonly NodeView[] | undefined): NodeView {
   const { path, value, children, expiration, modifiedIndex, createdIndex } = node;
   return {

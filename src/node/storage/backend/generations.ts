@@ -33,6 +33,7 @@ export function removeOlder(folder: string, generation: number): void {
   }
 }
 
+/** Also removes SQLite's log. Missing files are ignored. */
 export function removeGeneration(folder: string, generation: number): void {
   const path = generationPath(folder, generation);
   for (const companion of COMPANIONS) rmSync(`${path}${companion}`, { force: true });

@@ -46,6 +46,7 @@ function convertOnThread(workerData: ImportData): Promise<ImportResult> {
   });
 }
 
+/** The work of `importBbolt`, on the calling thread. Errors are returned as plain data, and `to` is left behind. */
 export async function convertBbolt(data: ImportData): Promise<ImportResult> {
   const { from, to } = data;
   try {

@@ -57,7 +57,7 @@ export class SqliteView implements BackendView {
       const size = await this.#call({ type: "bbolt", path });
       const file = await open(path, "r");
       await rm(path);
-      return { size, chunks: SqliteView.#stream(file, size) };
+      return { size, chunks: file.createReadStream({ highWaterMark: CHUNK_BYTES }) };
     } catch (error) {
       await rm(path, { force: true });
       throw sqliteFailure(path, error);
@@ -80,21 +80,6 @@ export class SqliteView implements BackendView {
     this.#send({ type: "close" });
     this.#calls.rejectAll(this.#failure ?? closed());
     this.#onClose();
-  }
-
-  static async *#stream(file: Awaited<ReturnType<typeof open>>, size: number): AsyncGenerator<Uint8Array> {
-    try {
-      for (let at = 0; at < size; ) {
-        const chunk = new Uint8Array(Math.min(CHUNK_BYTES, size - at));
-        const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
-        if (bytesRead === 0)
-          throw new EnvironmentError("disk_error", "a snapshot became shorter while it was read");
-        at += bytesRead;
-        yield chunk.subarray(0, bytesRead);
-      }
-    } finally {
-      await file.close();
-    }
   }
 
   #call(request: ViewRequest): Promise<number> {

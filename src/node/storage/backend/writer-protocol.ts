@@ -65,6 +65,7 @@ export const BARRIER = {
   /** The view was closed or could not be opened. */
   ended: 3,
 } as const;
+/** Indexes into a barrier's two 32-bit words. */
 export const BARRIER_STATE = 0;
 export const BARRIER_GENERATION = 1;
 
