@@ -2,7 +2,7 @@
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
 import { OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
-import { openHarness } from "#test/discovery/http/harness.ts";
+import { openHarness } from "../discovery/http/harness.ts";
 
 const operations = Object.values(OPERATIONS).flat();
 

@@ -1,8 +1,8 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { pauseProcess } from "#test/support/pause-process.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
+import { pauseProcess } from "../support/pause-process.ts";
+import { stopClock } from "../support/stop-clock.ts";
 
 async function advance(ms: number): Promise<void> {
   vi.advanceTimersByTime(ms);

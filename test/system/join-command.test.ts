@@ -2,8 +2,8 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { PASS_TRIAL } from "#test/interop/replace/under-join.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { PASS_TRIAL } from "../interop/replace/under-join.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {

@@ -1,6 +1,7 @@
 /** Quotes and unquotes text like Go's `%q` (`strconv.Quote`). Pure. */
+
+import { paddedHex } from "../bytes/padded-hex.ts";
 import { rawOfText, textOfRaw } from "../bytes/raw-text.ts";
-import { paddedHex } from "../padded-hex.ts";
 
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',

@@ -190,6 +190,12 @@ export async function openMetricsListeners(
   );
 }
 
+/** etcd's texts, written out so that a search finds them. */
+const REJECTED = {
+  client: "rejected connection on client endpoint",
+  peer: "rejected connection on peer endpoint",
+} as const;
+
 /** The options that all listeners of one kind share. */
 function commonOptions(
   side: "client" | "peer",
@@ -202,7 +208,7 @@ function commonOptions(
     admits: admitConnections(side, logger),
     reusePort: config.socketReusePort,
     limits: { ...CLIENT_LIMITS, connectionsMax: connectionLimit(), ...limits },
-    onRejected: (fields: LogFields) => warn(`rejected connection on ${side} endpoint`, fields),
+    onRejected: (fields: LogFields) => warn(REJECTED[side], fields),
     logger,
   };
 }

@@ -7,8 +7,8 @@
  */
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import { paddedHex } from "#lib/padded-hex.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
 const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;

@@ -5,11 +5,11 @@
  */
 import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { paddedHex } from "#lib/padded-hex.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 

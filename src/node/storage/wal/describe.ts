@@ -1,8 +1,8 @@
 /** Formats WAL records for `quorate ctl wal dump`. Pure. */
 
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { paddedHex } from "#lib/padded-hex.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";

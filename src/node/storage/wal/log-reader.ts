@@ -5,8 +5,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
 import { codeOf, RefusedError } from "#lib/errors.ts";
-import { paddedHex } from "#lib/padded-hex.ts";
 import { decodeRecord, RecordType, type WalRecord } from "./record.ts";
 import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";

@@ -1,6 +1,6 @@
 /** Segment names: `%016x-%016x.wal`, with the sequence number and the first index the segment may hold. Pure. */
 
-import { paddedHex } from "#lib/padded-hex.ts";
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
 
 export interface SegmentName {
   /** Counts the segments of a log from 0, without gaps. */
