@@ -26,7 +26,7 @@ const FATAL = 2;
 const RECORD_TYPE = { alert: 21, applicationData: 23 } as const;
 
 /** Alert numbers from RFC 8446 §6. */
-export const ALERT = { badCertificate: 42, certificateExpired: 45, unknownCa: 48 } as const;
+const ALERT = { badCertificate: 42, certificateExpired: 45, unknownCa: 48 } as const;
 export type Alert = (typeof ALERT)[keyof typeof ALERT];
 
 /** Returns the alert that Go sends for a verification error. Source: Go `crypto/tls` `processCertsFromClient`. */

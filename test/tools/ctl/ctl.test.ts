@@ -8,7 +8,11 @@ import { Lease } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** @param responses One for each call. @returns the exit code, and both output streams together. */
-async function ctl(line: string, responses: (Uint8Array | RpcError)[]): Promise<[number, string]> {
+async function ctl(
+  line: string,
+  responses: (Uint8Array | RpcError)[] = [],
+  variables = {},
+): Promise<[number, string]> {
   const server = createServer().on("stream", (stream) => {
     const response = responses.shift() ?? new RpcError(Code.unknown, "no response is left");
     const [code, message] = response instanceof RpcError ? [response.code, response.message] : [0, ""];
@@ -22,6 +26,12 @@ async function ctl(line: string, responses: (Uint8Array | RpcError)[]): Promise<
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
+  // ctl ends its process if standard output fails.
+  const listeners = process.stdout.listeners("error");
+  onTestFinished(() => {
+    for (const each of process.stdout.listeners("error"))
+      if (!listeners.includes(each)) process.stdout.off("error", each as () => void);
+  });
   let output = "";
   for (const stream of [process.stdout, process.stderr]) {
     const spy = vi.spyOn(stream, "write").mockImplementation((part) => {
@@ -31,7 +41,7 @@ async function ctl(line: string, responses: (Uint8Array | RpcError)[]): Promise<
     onTestFinished(() => spy.mockRestore());
   }
   const flags = [`--endpoints=127.0.0.1:${(server.address() as AddressInfo).port}`, "--command-timeout=1m"];
-  return [await runCtl([...flags, ...line.split(" ")], {}, () => expect.unreachable()), output];
+  return [await runCtl([...line.split(" "), ...flags], variables, () => expect.unreachable()), output];
 }
 
 test("ctl escapes the control characters in a server's error", async () => {
@@ -46,5 +56,44 @@ test("ctl's lease keep-alive tries again when its auth token is rejected", async
   expect(await ctl("lease keep-alive --once 1", [RPC_ERRORS.invalidAuthToken, renewed])).toEqual([
     0,
     "lease 0000000000000001 keepalived with TTL(60)\n",
+  ]);
+});
+
+test("ctl fails on an unknown command as etcdctl does, and suggests a similar one", async () => {
+  expect(await ctl("gte x")).toEqual([
+    1,
+    `Error: unknown command "gte" for "quorate ctl"\nhint: did you mean get? Run 'quorate ctl --help' for usage.\n`,
+  ]);
+});
+
+test("put with an unquoted value prints a hint about the ignored words", async () => {
+  expect(await ctl("put greeting hello to all", [new Uint8Array()])).toEqual([
+    0,
+    'OK\nhint: using the value "hello" and ignoring "to all"; quote a value that contains spaces\n',
+  ]);
+});
+
+test.each(["4", "constructor"])("ctl rejects the unknown API version %s", async (api) => {
+  expect(await ctl("get x", [], { ETCDCTL_API: api })).toEqual([
+    1,
+    `unsupported API version: ${api}\nhint: ETCDCTL_API must be 3, not "${api}"\n`,
+  ]);
+});
+
+test.each(["snapshot status", "wal dump"])("%s reads its file even with ETCDCTL_API=2", async (command) => {
+  expect(await ctl(`${command} absent`, [], { ETCDCTL_API: "2" })).toEqual([
+    1,
+    expect.stringContaining("absent"),
+  ]);
+});
+
+test("ctl reports a misspelt variable, but not a known one", async () => {
+  const [, output] = await ctl("version", [], {
+    ETCDCTL_ENDPOINT: "x",
+    ETCDCTL_WATCH_KEY: "x",
+    ETCDCTL_HEX: "true",
+  });
+  expect(output.match(/^warning.*/gm)).toEqual([
+    "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?",
   ]);
 });
