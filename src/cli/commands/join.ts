@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
@@ -125,7 +124,6 @@ function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
   return {
     config: joiningConfig(values, config, process.env),
     credentials: values,
-    serviceTls: discoveryTls(values),
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,
@@ -259,9 +257,9 @@ async function dryRun(options: JoinerOptions): Promise<number> {
   return 0;
 }
 
-function secretProblems({ config, serviceTls, signal }: JoinerOptions): readonly string[] {
+function secretProblems({ config, signal }: JoinerOptions): readonly string[] {
   try {
-    if (config.hasJoinUrl) signedTokenOf(config, serviceTls, signal);
+    if (config.hasJoinUrl) signedTokenOf(config, signal);
     return [];
   } catch (error) {
     return [`this member cannot report: ${messageOf(error)}`];

@@ -111,7 +111,12 @@ export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): 
 /** The clients are loaded on demand, because only a node's first start needs one. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
   return config.discoveryV3 === undefined || role === "observer"
-    ? (await import("#client/v2/protocol.ts")).v2Protocol(config.discovery, config.discoveryProxy, role)
+    ? (await import("#client/v2/protocol.ts")).v2Protocol(
+        config.discovery,
+        config.discoveryProxy,
+        role,
+        config.discoveryTls,
+      )
     : (await import("#client/v3/protocol.ts")).v3Protocol(config.discoveryV3);
 }
 

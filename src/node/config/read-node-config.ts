@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -243,6 +244,7 @@ function complete(
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer,
+    discoveryTls: discoveryTls(settings),
     discoveryV3: discoveryV3Config(settings, fileOnly.discoveryServerName),
 
     v3: v3Config(settings),

@@ -129,7 +129,7 @@ async function report(
   healingFault: () => string | undefined,
 ): Promise<void> {
   const { config, logger, signal } = options;
-  const token = signedTokenOf(config, options.serviceTls, signal);
+  const token = signedTokenOf(config, signal);
   let connection: MemberConnection | undefined;
   const connect = ownConnector(options, { clusterId, memberId: own.id });
   const close = (): void => {

@@ -1,5 +1,4 @@
 import type { Logger } from "#lib/log/logger.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Credentials } from "./cluster-access.ts";
 
@@ -8,8 +7,6 @@ export interface JoinerOptions {
   readonly config: NodeConfig;
   /** For the member API. */
   readonly credentials: Credentials;
-  /** For the discovery service. */
-  readonly serviceTls: TlsFiles;
   /** The folder of the registration mark. */
   readonly markDir: string;
   /** Whether this process listens on the peer URLs before it is a member. */

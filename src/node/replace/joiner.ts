@@ -60,7 +60,7 @@ export class Joiner {
     const { name, advertisePeerUrls: peerUrls } = config;
     checkMemberName(name);
     setMaxListeners(0, signal);
-    const token = signedTokenOf(config, options.serviceTls, signal);
+    const token = signedTokenOf(config, signal);
     this.#options = options;
     this.#token = token;
     this.#access = clusterAccess(config, options.credentials);

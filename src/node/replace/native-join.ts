@@ -2,7 +2,6 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
 import {
   type Bootstrap,
   type BootstrapTools,
@@ -63,7 +62,7 @@ export async function accompanyNode(config: NodeConfig, logger: Logger, signal: 
 
 /** @param signal Closes the guard. */
 export function guardNode(config: NodeConfig, logger: Logger, signal: AbortSignal): RecoveryGuard {
-  const guard = new RecoveryGuard({ config, serviceTls: NO_TLS, logger: logger.named("node/replace") });
+  const guard = new RecoveryGuard({ config, logger: logger.named("node/replace") });
   signal.addEventListener("abort", () => guard.close(signal.reason));
   return guard;
 }
@@ -73,7 +72,6 @@ function optionsOf(config: NodeConfig, logger: Logger, signal: AbortSignal): Joi
   return {
     config,
     credentials,
-    serviceTls: NO_TLS,
     markDir: config.dataDir,
     listens: true,
     logger: logger.named("node/replace"),

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "#lib/errors.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import type { NodeConfig } from "#node/config/node-config.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { JOIN_FLAGS, type JoinValues } from "../join/join-flags.ts";
 import type { Launch } from "./files/launch.ts";
@@ -19,13 +20,12 @@ export function readWrapper({ joinArgv, environment }: Launch): JoinValues | und
 }
 
 /** Returns the files for the discovery URL that are visible on this machine. */
-export function serviceTlsOf(launch: Launch): TlsFiles {
-  const wrapper = readWrapper(launch);
+export function serviceTlsOf({ discoveryTls }: NodeConfig, launch: Launch): TlsFiles {
   const local = (path = ""): string => path && (launch.site.localPath(path) ?? "");
   const bundle = local(launch.environment["SSL_CERT_FILE"]);
   return {
-    caFile: local(wrapper?.discoveryCacert) || (existsSync(bundle) ? bundle : ""),
-    certFile: local(wrapper?.discoveryCert),
-    keyFile: local(wrapper?.discoveryKey),
+    caFile: local(discoveryTls.caFile) || (existsSync(bundle) ? bundle : ""),
+    certFile: local(discoveryTls.certFile),
+    keyFile: local(discoveryTls.keyFile),
   };
 }

@@ -49,8 +49,14 @@ export function joiningConfig(values: JoinValues, config: NodeConfig, environmen
   if (discovery === "" && config.discoverySrv !== "") return { ...config, ...shared };
   if (discovery === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
-  discoveryTls(values);
-  return { ...config, ...joining, ...shared, logFormat: values.logFormat };
+  const tls = discoveryTls(values);
+  return {
+    ...config,
+    ...joining,
+    ...shared,
+    ...((tls.caFile || tls.certFile) && { discoveryTls: tls }),
+    logFormat: values.logFormat,
+  };
 }
 
 /** Omits the defaults, so that a node's `ETCD_` variable or configuration file can set the same flags. */

@@ -37,7 +37,7 @@ export class OpenJoiner {
     checkMemberName(config.name);
     this.#options = options;
     this.#self = { name: config.name, peerUrls: config.advertisePeerUrls };
-    this.#token = new TokenClient(config, options.serviceTls, signal);
+    this.#token = new TokenClient(config, config.discoveryTls, signal);
     this.#probe = new PeerProbe(config, clusterAccess(config, credentialsIn({})), [], signal);
     this.#id = memberId(config.advertisePeerUrls, this.#token.protocol.token);
     this.#mark = registrationMark(options.markDir, this.#token.protocol.token, this.#id);

@@ -28,9 +28,9 @@ export async function refuseUnusedToken(options: JoinerOptions): Promise<void> {
   );
 }
 
-async function countIfAbsent({ config, serviceTls, markDir }: JoinerOptions): Promise<string | undefined> {
+async function countIfAbsent({ config, markDir }: JoinerOptions): Promise<string | undefined> {
   const { name, advertisePeerUrls: peerUrls } = config;
-  const client = new TokenClient(config, serviceTls, AbortSignal.timeout(READ_MS));
+  const client = new TokenClient(config, config.discoveryTls, AbortSignal.timeout(READ_MS));
   const { token } = client.protocol;
   const mark = registrationMark(markDir, token, memberId(peerUrls, token));
   if (mark.exists()) return undefined;

@@ -1,4 +1,4 @@
-/** `quorate new` and `quorate discover` at a service with a private authority that admits only its own clients. */
+/** `quorate new`, `discover` and `node` at a service with a private authority that admits only its own clients. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findProgram, QUORATE } from "#test/support/lab/binaries.ts";
@@ -11,7 +11,7 @@ async function quorate(lab: Lab, ...args: string[]): Promise<{ code: number | nu
   return { code, output: output.trim() };
 }
 
-test("new and discover work with mutual TLS, and explain a missing CA or certificate", async (context) => {
+test("new, discover and node work with mutual TLS, and explain a missing CA or certificate", async (context) => {
   const [lab] = openLab(context, findProgram("openssl"));
   const authority = await makeAuthority(lab);
   const own = await authority.issue("service", ["IP:127.0.0.1"]);
@@ -40,6 +40,38 @@ test("new and discover work with mutual TLS, and explain a missing CA or certifi
   const printed = await quorate(lab, "discover", ...member, ...known);
   expect(printed.code).toBe(0);
   expect(printed.output).toContain("ETCD_INITIAL_CLUSTER=a=https://10.0.0.1:2380");
+
+  const files = [
+    "--discovery-cacert",
+    authority.ca,
+    "--discovery-cert",
+    client.cert,
+    "--discovery-key",
+    client.key,
+  ];
+  for (const kind of ["open", "signed"]) {
+    const created = await quorate(
+      lab,
+      "new",
+      "--server",
+      url,
+      "--size=1",
+      `--signed=${kind === "signed"}`,
+      ...files,
+    );
+    const [peer, own] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+    const urls = [
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--listen-client-urls=${own}`,
+      `--advertise-client-urls=${own}`,
+    ];
+    const discovery = `--discovery=${/^https\S+$/m.exec(created.output)?.[0]}`;
+    const node = lab.start(kind, QUORATE, ["node", `--name=${kind}`, discovery, ...urls, ...files]);
+    const [line] = await node.says(/ready to serve client requests|unknown authority/);
+    expect(line).toContain("ready");
+    await node.stop("SIGKILL");
+  }
 
   expect(await quorate(lab, "new", "--server", url)).toEqual({
     code: 1,

@@ -7,7 +7,6 @@ import { accompanyNode, guardNode } from "#node/replace/native-join.ts";
 import { PeerProbe } from "#node/replace/peer-probe.ts";
 import { Replacement } from "#node/replace/replacement.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
@@ -69,7 +68,6 @@ test("a name with a comma is rejected before a join asks or changes anything", (
   const options = {
     config: { ...config, name: "a,b" },
     credentials: credentialsIn({}),
-    serviceTls: NO_TLS,
     markDir: "",
     listens: true,
     logger: silentLogger,

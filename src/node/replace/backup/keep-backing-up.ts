@@ -74,7 +74,7 @@ const workFolder = ({ config }: JoinerOptions): string => join(dataPaths(config)
 /** @param ending Aborts when the member stops, which is not a failed backup. */
 async function openPort(options: JoinerOptions, own: OwnMember, ending: AbortSignal): Promise<BackupPort> {
   const { config, logger, signal } = options;
-  const { key } = signedTokenOf(config, options.serviceTls, signal);
+  const { key } = signedTokenOf(config, signal);
   const store = new BackupStore(await openDestination(config.backupTo, signal), encryptedFormat(key));
   const explained = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: unknown) => {

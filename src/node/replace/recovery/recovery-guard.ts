@@ -14,7 +14,7 @@ import { signedTokenOf } from "../signed-token-of.ts";
 import { RecoveryFolder } from "./recovery-folder.ts";
 import { Standby } from "./standby.ts";
 
-export type GuardOptions = Pick<JoinerOptions, "config" | "serviceTls" | "logger">;
+export type GuardOptions = Pick<JoinerOptions, "config" | "logger">;
 
 export class RecoveryGuard {
   readonly #options: GuardOptions;
@@ -87,9 +87,9 @@ export class RecoveryGuard {
 
   #open(): { readonly standby: Standby; readonly folder: RecoveryFolder } {
     if (this.#opened !== undefined) return this.#opened;
-    const { config, serviceTls, logger } = this.#options;
+    const { config, logger } = this.#options;
     const { signal } = this.#closing;
-    const token = signedTokenOf(config, serviceTls, signal);
+    const token = signedTokenOf(config, signal);
     const folder = new RecoveryFolder({
       config,
       key: token.key,

@@ -97,7 +97,7 @@ async function judge(
     clusterId: data.type === "member" ? data.clusterId : 0n,
   };
   if (data.type === "damaged" && !rejoin) return decideRestart(alone, undefined);
-  const token = signedTokenOf(config, options.serviceTls, signal);
+  const token = signedTokenOf(config, signal);
   const state = guard?.report
     ? undefined
     : await Promise.race([token.read().catch(() => undefined), clock.sleep(READ_MS).then(() => undefined)]);

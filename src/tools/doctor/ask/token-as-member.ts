@@ -18,15 +18,17 @@ const SYSTEM_FOLDER = "/etc/ssl/certs";
 
 /** Tries the member's CAs first. It uses doctor's own only if the member may have CAs that doctor cannot see. */
 export async function askTokenAsMember(
-  { discovery, discoveryProxy }: NodeConfig,
+  config: NodeConfig,
   launch: Launch,
   { tls, timeoutMs }: DiagnoseOptions,
 ): ReturnType<typeof askToken> {
+  const { discovery, discoveryProxy, discoveryTls } = config;
   const { site, environment, program, origin } = launch;
   const ask = (files: TlsFiles): ReturnType<typeof askToken> =>
     askToken(discovery, files, timeoutMs, discoveryProxy);
-  const wrapper = readWrapper(launch);
-  if (wrapper?.discoveryCacert || wrapper?.discoveryCert) return ask(serviceTlsOf(launch));
+  // etcd itself uses those files only with --discovery-token.
+  const usesFiles = program !== "etcd" || readWrapper(launch) !== undefined;
+  if (usesFiles && (discoveryTls.caFile || discoveryTls.certFile)) return ask(serviceTlsOf(config, launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
   const own = file ? site.localPath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";

@@ -22,9 +22,8 @@ export async function tryJoiner(
     const wrapper = readWrapper(launch);
     const given = wrapper ?? credentialsIn(launch.environment);
     const joiner = new Joiner({
-      config,
+      config: { ...config, discoveryTls: serviceTlsOf(config, launch) },
       credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
-      serviceTls: serviceTlsOf(launch),
       markDir: wrapper === undefined ? config.dataDir : dataPaths(config).member,
       listens: !isStopped,
       logger: silentLogger,
