@@ -252,7 +252,10 @@ export class Generator {
       prevKv: this.#random.chance(0.4),
       fragment: this.#random.chance(0.2),
     });
-    return { type: "watch", create, user: this.#user() };
+    const user = this.#user();
+    // For a watch without an end, etcd up to 3.5.32 checks only the permission for the first key.
+    const isOpenEnded = create.rangeEnd.length === 1 && create.rangeEnd[0] === 0;
+    return { type: "watch", create, user: isOpenEnded ? this.#root() : user };
   }
 
   #compaction(): Step {
