@@ -4,7 +4,6 @@ import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { LogFormat } from "#lib/log/log-format-flag.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { V3Config } from "./v3-config.ts";
 
@@ -77,8 +76,8 @@ export interface NodeConfig {
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly nameServers: readonly HostPort[];
-  /** The files for an `https` discovery URL. */
-  readonly discoveryTls: TlsFiles;
+  /** The PEM files for an `https` discovery URL, each empty if it is not set. */
+  readonly discoveryTls: Readonly<Record<"caFile" | "certFile" | "keyFile", string>>;
   /** undefined without `--discovery-token`. */
   readonly discoveryV3: DiscoveryV3Config | undefined;
 
