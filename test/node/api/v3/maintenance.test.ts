@@ -1,6 +1,6 @@
 /** Alarms, status, hashes, snapshots, and who may ask for them. */
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { AlarmAction, AlarmType, decodeSnapshotResponse, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
@@ -87,7 +87,8 @@ test("HashKV covers the keys up to a revision, and differs from the database Has
 });
 
 test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's messages", async () => {
-  const { api, logged } = openApi();
+  const { api, node } = openApi();
+  const defragment = vi.spyOn(node, "defragment");
   await enableAuth(api);
   const alice = await callOf(api, "alice", "a");
   for (const [call, refusal] of [
@@ -107,7 +108,7 @@ test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's 
   }
   const root = await callOf(api, "root", ROOT_PASSWORD);
   expect(await ask(api, DEFRAGMENT, {}, root())).toEqual({ header: undefined });
-  expect(logged.filter((each) => each.includes("defragment"))).toHaveLength(2);
+  expect(defragment).toHaveBeenCalledOnce();
 });
 
 test("only root may call MoveLeader and Downgrade", async () => {
