@@ -238,6 +238,7 @@ export function encodeMessage(m: Message): Uint8Array {
   return writer.take();
 }
 
+/** @throws InvariantError for a local message, which has no wire form. */
 export function writeMessage(writer: Writer, m: Message): void {
   assert(isMessageType(m.type), () => `a message of type ${m.type} is local and cannot be encoded`);
   writer.uint(1, m.type);

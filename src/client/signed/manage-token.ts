@@ -53,6 +53,7 @@ export function resizeToken(
   });
 }
 
+/** Reads the token first, to compare this machine's clock with the service's. @throws the errors of `SignedToken`. */
 export async function deleteToken(token: Reporter["token"]): Promise<void> {
   await token.read();
   token.checkClock();

@@ -88,6 +88,7 @@ export function isCurrent(shown: Report | undefined, next: ReportContent): boole
   );
 }
 
+/** Counts the voting members. */
 export function votersIn({ members }: Pick<ClusterView, "members">): number {
   return members.filter(({ isLearner }) => !isLearner).length;
 }

@@ -43,6 +43,7 @@ export interface Scopes {
   readonly generations: Uint32Array;
 }
 
+/** The counters are in shared memory, so that every DNS thread sees an invalidation. */
 export function createScopes(seed: number): Scopes {
   return {
     seed,

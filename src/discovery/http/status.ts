@@ -23,6 +23,7 @@ import { warningHeader } from "./warning-header.ts";
 
 export const STATUS_TYPE = "application/vnd.quorate+json";
 
+/** Whether the request has `?status`, or accepts the status's media type. */
 export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolean {
   return parameters.has("status") || (c.req.header("accept")?.includes(STATUS_TYPE) ?? false);
 }

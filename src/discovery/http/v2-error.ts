@@ -34,6 +34,7 @@ export function errorNameOf(code: ErrorCode): V2RefusalName {
   return REFUSAL_STATUSES[code]?.[0] ?? "invalidField";
 }
 
+/** Returns the HTTP status. */
 export function statusOf(name: V2RefusalName): number {
   return V2_ERRORS[name].status;
 }

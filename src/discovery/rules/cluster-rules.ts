@@ -387,6 +387,7 @@ export function isExpired(cluster: Cluster, now: number): boolean {
 /** The stored state of a token. Undefined means that the token is unknown. */
 export type TokenState = Cluster | Tombstone | undefined;
 
+/** False for a tombstone, and for a token that does not exist. */
 export function isCluster(stored: TokenState): stored is Cluster {
   return stored !== undefined && "members" in stored;
 }

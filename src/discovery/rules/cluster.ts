@@ -12,6 +12,7 @@ export type Token = string & { readonly __brand: "Token" };
 /** etcd's 64-bit member ID as 1 to 16 lower-case hex digits. */
 export type MemberId = string & { readonly __brand: "MemberId" };
 
+/** A member ID has 1 to 16 lower-case hex digits, as etcd writes it. */
 export function isMemberId(text: string): text is MemberId {
   return /^[0-9a-f]{1,16}$/.test(text);
 }

@@ -7,6 +7,7 @@ export const CONNECTION_HEADER = "x-quorate-connection";
 /** A longer name is ignored, because it would be stored with the member. */
 const NAME_LENGTH_MAX = 128;
 
+/** @returns undefined for a missing or overlong header. */
 export function connectionNameOf(header = ""): string | undefined {
   return header === "" || header.length > NAME_LENGTH_MAX ? undefined : header;
 }

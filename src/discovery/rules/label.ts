@@ -4,6 +4,7 @@ import { refuse } from "./refusal.ts";
 
 export const LABEL_SYNTAX = "up to 63 letters, digits and . _ / -, starting with a letter or digit";
 
+/** A label has 1 to 63 letters, digits or any of `_./-`, and starts with a letter or digit. */
 export function isLabel(text: string): boolean {
   return /^[A-Za-z0-9][\w./-]{0,62}$/.test(text);
 }

@@ -100,6 +100,7 @@ export function withChoices<T>(choices: readonly string[], flag: Flag<T>): Flag<
   return { ...flag, choices };
 }
 
+/** Keeps the flag from being read from the environment. */
 export function withoutVariable<T>(flag: Flag<T>): Flag<T> {
   return { ...flag, hasNoVariable: true };
 }
@@ -112,6 +113,7 @@ export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
   return { ...flag, alias };
 }
 
+/** Keeps a renamed flag working under its old name and variable. */
 export function formerly<T>(formerName: string, flag: Flag<T>): Flag<T> {
   return { ...flag, formerNames: [formerName, ...(flag.formerNames ?? [])] };
 }

@@ -73,6 +73,7 @@ export type StopReason =
   | { readonly type: "removed" }
   | { readonly type: "failed"; readonly error: Error };
 
+/** Returns monotonic milliseconds, and the earliest possible time of day in nanoseconds since 1970. */
 export function currentTime(): Now {
   return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }

@@ -55,6 +55,7 @@ export function requestHeaders({
   return ["Host", host ?? endpointHost, ...passed];
 }
 
+/** Drops the hop-by-hop headers (RFC 9110 §7.6.1). @returns names and values in turn, as Node's `rawHeaders`. */
 export function responseHeaders(rawHeaders: RawHeaders): string[] {
   const dropped = new Set([...HOP_BY_HOP, ...namedByConnection(rawHeaders)]);
   return pairs(rawHeaders).flatMap(([name, value]) => (dropped.has(name.toLowerCase()) ? [] : [name, value]));

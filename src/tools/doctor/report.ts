@@ -13,6 +13,7 @@ export const countOf = (sections: readonly ReportSection[], severity: Finding["s
 export const isHealthy = (sections: readonly ReportSection[]): boolean =>
   countOf(sections, "error") + countOf(sections, "unchecked") === 0;
 
+/** Returns the text for a terminal. Its last line is the verdict. */
 export function describeReport(sections: readonly ReportSection[]): string {
   const lines = sections.flatMap(({ name, seen, findings }) => [
     `${name}: ${seen === "" ? "see below" : seen}`,

@@ -18,6 +18,7 @@ interface Status {
   readonly raftAppliedIndex?: string;
 }
 
+/** @returns undefined if the member does not answer. */
 export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
   const answer = await answerOf(url, { method: "POST", path, body: "{}" });
@@ -56,6 +57,7 @@ export async function probeProxy(url: string): Promise<ProcessState | undefined>
   return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
 }
 
+/** @returns undefined if the service does not answer. */
 export async function probeService(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
 }

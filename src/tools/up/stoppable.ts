@@ -11,6 +11,7 @@ export interface Stoppable {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** Lets `await using` call `stop`. */
 export function stoppable(stop: () => Promise<void>): Stoppable {
   // Node before 18.18 lacks the symbol, and compilers then use the registered one.
   const { asyncDispose = Symbol.for("Symbol.asyncDispose") } = Symbol as { asyncDispose?: symbol };

@@ -89,6 +89,7 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   return socket.once(readyEvent(target), finish).once("error", finish).once("close", finish);
 }
 
+/** Names the event after which the socket can carry a request. */
 export function readyEvent({ secure }: DialTarget): string {
   return secure ? "secureConnect" : "connect";
 }

@@ -46,6 +46,7 @@ export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
   return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
 }
 
+/** @param value An ASN.1 object. */
 export function extension(extnID: string, critical: boolean, value: unknown): Extension {
   return new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 }
@@ -87,6 +88,7 @@ export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
   return toArrayBuffer(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
 }
 
+/** @param value An ASN.1 object. @returns its DER in PEM (RFC 7468). */
 export function pemOf(label: string, value: unknown): string {
   const base64 = Buffer.from(AsnConvert.serialize(value)).toString("base64");
   return `-----BEGIN ${label}-----\n${base64.replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;

@@ -12,6 +12,7 @@ export function goCodeName(code: Code): string {
   return code === Code.ok ? "OK" : (NAMES.get(code) ?? `Code(${code})`);
 }
 
+/** Formats an error as grpc-go does, because some clients parse that text. */
 export function goErrorText({ code, message }: RpcError): string {
   return `rpc error: code = ${goCodeName(code)} desc = ${message}`;
 }

@@ -276,6 +276,7 @@ export function varintSize(value: number): number {
   return size;
 }
 
+/** Returns the encoded length in bytes, from 1 to 10. */
 export function varintSize64(value: bigint): number {
   wide[0] = value;
   const high = halves[HIGH] ?? 0;

@@ -46,6 +46,7 @@ function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () =>
   if (parser) parser.onIncoming = () => -1;
 }
 
+/** Whether a request on this connection still waits for its response. */
 export function hasUnanswered(socket: Socket): boolean {
   return (unanswered.get(socket)?.count ?? 0) > 0;
 }

@@ -13,6 +13,7 @@ export function anyMessageIn(envelope: Envelope): Message {
   return message;
 }
 
+/** @throws InvariantError if the stored message has another purpose. */
 export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): MessageOf<P> {
   const message = anyMessageIn(envelope);
   assert(message.purpose === purpose, () => `a ${message.purpose} is stored as a ${purpose}`);

@@ -19,6 +19,7 @@ import {
 
 const LENGTH_BYTES = 8;
 
+/** Writes the message's length as eight bytes, and then the message. */
 export function writeFrame(m: Message, out: Writer): void {
   writeUint64(out, messageSize(m));
   writeMessage(out, m);

@@ -26,6 +26,7 @@ export interface StreamDecoder {
 /** The keep-alive frame. It is unambiguous, because every real message has a sender and a recipient. */
 export const LINK_HEARTBEAT = message(MessageType.heartbeat, NONE, NONE, 0);
 
+/** A link heartbeat only keeps a stream open. It has no sender or recipient, and never reaches Raft. */
 export function isLinkHeartbeat(m: Message): boolean {
   return m.type === MessageType.heartbeat && m.from === NONE && m.to === NONE;
 }

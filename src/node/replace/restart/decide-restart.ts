@@ -93,6 +93,7 @@ export function refuseCopy(own: Member): RestartDecision {
   return { type: "refuse", code: "id_taken", reason };
 }
 
+/** Whether the peer URLs differ, in any order. */
 export function hasMoved(listed: Pick<Member, "peerUrls">, { peerUrls }: Pick<Member, "peerUrls">): boolean {
   return listed.peerUrls.toSorted().join() !== peerUrls.toSorted().join();
 }

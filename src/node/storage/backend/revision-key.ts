@@ -28,6 +28,7 @@ export function decodeRevisionKey(key: Uint8Array): Omit<StoredRevision, "value"
   return { main, sub, isTombstone };
 }
 
+/** @returns a negative number if `a` is older. */
 export function compareRevisions(a: RevisionId, b: RevisionId): number {
   return a.main - b.main || a.sub - b.sub;
 }

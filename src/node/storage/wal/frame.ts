@@ -18,6 +18,7 @@ export interface FrameHead {
 
 export const paddingOf = (recordBytes: number): number => (8 - (recordBytes % 8)) % 8;
 
+/** Writes eight bytes: the record's length in the first seven, little-endian, and the padding in the last. */
 export function writeFrameHead(bytes: Uint8Array, at: number, recordBytes: number): void {
   let rest = recordBytes;
   for (let i = 0; i < 7; i += 1) {

@@ -11,6 +11,7 @@ export interface SegmentName {
 
 const PATTERN = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
 
+/** Returns `SEQUENCE-INDEX.wal`, each with 16 hex digits, as in etcd. */
 export function formatSegmentName({ sequence, index }: SegmentName): string {
   return `${paddedHex(sequence)}-${paddedHex(index)}.wal`;
 }
