@@ -59,12 +59,12 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--signed=${kind === "signed"}`,
       ...files,
     );
-    const [peer, own] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+    const [peer, served] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
     const urls = [
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,
-      `--listen-client-urls=${own}`,
-      `--advertise-client-urls=${own}`,
+      `--listen-client-urls=${served}`,
+      `--advertise-client-urls=${served}`,
     ];
     const discovery = `--discovery=${/^https\S+$/m.exec(created.output)?.[0]}`;
     const node = lab.start(kind, QUORATE, ["node", `--name=${kind}`, discovery, ...urls, ...files]);
