@@ -19,7 +19,7 @@ export function etcdDiscoveryMissing(): string | undefined {
 
 /** The version comes from dpkg, because the program does not print one. */
 export function etcdDiscoveryName(): string {
-  const version = /^Version: (\S+)/m.exec(outputOf("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
+  const version = /^Version: ([\d.]+)/m.exec(outputOf("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
   return `etcd-discovery ${version ?? "?"} over etcd ${etcdVersion() ?? "?"}`;
 }
 
