@@ -60,6 +60,8 @@ export function binariesOf({ folder }: Tree): string[] {
 }
 
 function filesIn(patterns: readonly string[]): string[] {
-  const all = patterns.flatMap((pattern) => [pattern, `${pattern}/**`]);
-  return globSync(all, { cwd: root }).filter((file) => statSync(join(root, file)).isFile());
+  // As in npm's `files`, a pattern that starts with "!" excludes.
+  const all = patterns.flatMap((pattern) => (pattern.startsWith("!") ? [] : [pattern, `${pattern}/**`]));
+  const exclude = patterns.flatMap((pattern) => (pattern.startsWith("!") ? pattern.slice(1) : []));
+  return globSync(all, { cwd: root, exclude }).filter((file) => statSync(join(root, file)).isFile());
 }
