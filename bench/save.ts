@@ -46,7 +46,7 @@ export function saveOverview(folder: string): void {
   if (first === undefined || chosen.length < OVERVIEW.length) return;
   // A comparison lists its main rival first, and then baselines.
   const pairs = chosen.map((each) => ({ ...each, lines: each.lines.slice(0, 2) }));
-  const chart = chartOf("quorate beside the programs that it replaces", conditionsOf(first.figures), pairs);
+  const chart = chartOf("quorate beside comparable programs", conditionsOf(first.figures), pairs);
   writeFileSync(join(folder, "bench-overview.svg"), chart);
 }
 

@@ -10,7 +10,7 @@ import { tokenOf } from "./authenticator.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
 
-/** As in etcd, its response headers have no revision. */
+/** The response headers of this service have no revision, as in etcd. */
 export function addClusterService(
   table: MethodTable,
   { node, cluster, authenticator, headers }: V3Context,
