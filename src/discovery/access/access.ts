@@ -9,7 +9,7 @@ import { writePrivateFile } from "#wire/pki/key-files.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { RetryLaterError, refuse } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
-import { digestOf, KeyFile } from "./key-file.ts";
+import { digestOf, KeyFile, typedKey } from "./key-file.ts";
 
 export interface AccessOptions {
   /** Without this file, anybody may create tokens. */
@@ -154,10 +154,14 @@ export class Access {
   }
 }
 
-/** Reads an Authorization header: `Bearer KEY` or HTTP basic, where the key is the password, or the user if the password is empty. */
+/**
+ * Reads an Authorization header. A bearer token is the key, or its whole line of the key file. With HTTP basic, the key is the
+ * password, or the user if the password is empty.
+ */
 export function keyIn(authorization: string | undefined): string | undefined {
-  const [, scheme, value] = /^(bearer|basic) +(\S+)$/i.exec(authorization ?? "") ?? [];
-  if (value === undefined || scheme?.toLowerCase() === "bearer") return value;
+  const [, scheme, value] = /^(bearer|basic) +(\S.*)$/i.exec(authorization ?? "") ?? [];
+  if (value === undefined) return undefined;
+  if (scheme?.toLowerCase() === "bearer") return typedKey(value);
   const pair = Buffer.from(value, "base64").toString();
   return pair.slice(pair.indexOf(":") + 1) || pair.slice(0, -1);
 }

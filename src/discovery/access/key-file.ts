@@ -52,7 +52,7 @@ export function isKey(text: string): boolean {
   return /^(?!#)[!-~]{16,256}$/.test(text);
 }
 
-/** Returns the key in a form's field, which holds `KEY` or a whole line of a key file. */
+/** Returns the key in a form's field or a bearer token, which holds `KEY` or a whole line of a key file. */
 export function typedKey(field: string | null): string {
   const [first = "", second = "#"] = (field ?? "").trim().split(/\s+/, 2);
   return second.startsWith("#") ? first : second;

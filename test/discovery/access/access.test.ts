@@ -71,6 +71,13 @@ test("a key is accepted in HTTP basic authentication and in the form", async () 
   expect((await list("created-by=team-a")).tokens).toHaveLength(4);
 });
 
+test("a bearer token may be a whole line of the key file, as in the form", async () => {
+  const { send, status } = await open();
+  expect(await status("GET", "/admin/tokens", `ops ${ADMIN}`)).toBe(200);
+  const wrong = await send("GET", "/admin/tokens", `ops ${OTHER}`);
+  expect(await wrong.text()).toContain("the given key is not valid");
+});
+
 test("a changed key file applies at once, and a broken one changes nothing", async () => {
   const { status, newKeyFile, logged } = await open();
   const statusesWith = async (content: string) => {
