@@ -240,5 +240,7 @@ function usageError(problem: FlagProblem): UsageError {
 /** @throws UsageError if there is any positional argument. */
 export function refuseArguments([extra]: readonly string[]): void {
   if (extra !== undefined)
-    throw new UsageError(`unexpected argument ${JSON.stringify(extra)}; flags begin with --`);
+    throw new UsageError(
+      `unexpected argument ${JSON.stringify(extra)}; flags begin with --, and a value with spaces needs quotes`,
+    );
 }

@@ -13,7 +13,9 @@ test("--discovery-cert and --discovery-key must be set together", () => {
 
 test("an unexpected positional argument is rejected by name", () => {
   refuseArguments([]);
-  expect(() => refuseArguments(["size=3"])).toThrow('unexpected argument "size=3"; flags begin with --');
+  expect(() => refuseArguments(["size=3"])).toThrow(
+    'unexpected argument "size=3"; flags begin with --, and a value with spaces needs quotes',
+  );
 });
 
 test("the former TLS flags and variables work, except for the server's own certificate", () => {

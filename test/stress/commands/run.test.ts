@@ -70,7 +70,9 @@ test.each([
   // One is the file that it writes.
   if (name === "backup") words.push("copy.db");
   const argument = await runHere([...words, "argument"]);
-  expect(argument.stderr).toBe('quorate: unexpected argument "argument"; flags begin with --\n');
+  expect(argument.stderr).toBe(
+    'quorate: unexpected argument "argument"; flags begin with --, and a value with spaces needs quotes\n',
+  );
   expect(argument.code).toBe(2);
 });
 
