@@ -40,3 +40,14 @@ test("ctl ignores a closed pipe on standard output, and reports a full disk", as
     stderr: "Error: cannot write to standard output: ENOSPC: no space left on device, write\n",
   });
 });
+
+test("lease keep-alive pauses between renewals, even if the pause is too long for one timer", async () => {
+  const script = `id=$("$QUORATE" ctl lease grant 9000000000 | cut -d ' ' -f 2)
+    exec < <(exec "$QUORATE" ctl lease keep-alive "$id")
+    read -r && echo "$REPLY"
+    read -r -t 1 && echo "$REPLY"
+    kill $!`;
+  const line = ["up", "--size=1", "--port=0", "--exec", 'bash -c "$SCRIPT"'];
+  const { stdout } = await quorate(line, { env: { QUORATE, SCRIPT: script } });
+  expect(stdout).toMatch(/^lease \w+ keepalived with TTL\(9000000000\)\n$/);
+});
