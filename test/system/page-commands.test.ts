@@ -68,7 +68,10 @@ test("the commands for this machine form clusters by URL and by DNS while the us
     expect(checked).toMatch(/^(?:\S+ is healthy.*\n){3}OK\n$/);
     expect(await output(await copy(url, "Find the members in DNS"))).toMatch(/^(?:0 0 \d{5} \S+\n){3}$/);
   };
-  const pasted = [run(await copy(first, ">quorate node<")), run(await copy(second, ">etcd 2 to 3.6<"), "sh")];
+  const pasted = [
+    run(await copy(first, ">quorate node<")),
+    run(await copy(second, ">etcd up to 3.6<"), "sh"),
+  ];
   for (const program of pasted) await program.says(ALL_READY);
   await check(first, "quorate ctl");
   await check(second, "etcdctl");

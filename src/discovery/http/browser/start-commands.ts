@@ -166,7 +166,7 @@ function urlLaunches(
   const isV2Only = v3Name === undefined || known.length > 0;
   const note = `${IGNORED_BY_37} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`;
   return [
-    { program: "etcd 2 to 3.6", flags: byUrl, note },
+    { program: "etcd up to 3.6", flags: byUrl, note },
     ...(isV2Only ? [] : [v3]),
     { program: NODE, flags: byUrl },
   ];
