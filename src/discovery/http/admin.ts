@@ -49,7 +49,7 @@ export function listTokens({ discovery }: HttpServices): HttpHandler {
       cursor: cursor === "" ? undefined : Buffer.from(cursor, "base64url").toString(),
     });
     return json({
-      tokens: clusters.map(tokenSummary),
+      tokens: clusters.map((cluster) => tokenSummary(cluster, discovery.systemNow())),
       next: next && Buffer.from(next).toString("base64url"),
     });
   };
@@ -87,7 +87,8 @@ async function details(services: HttpServices, c: HttpContext, cluster: Cluster)
   // One commit ends the writes of many requests at once, and a large token is slow to describe.
   await requestLane(c).nextTurn();
   const url = discoveryUrlOf(cluster, services.urls.baseOf(c));
-  return json({ ...tokenSummary(cluster), url, ...tokenStatus(services, cluster) });
+  const summary = tokenSummary(cluster, services.discovery.systemNow());
+  return json({ ...summary, url, ...tokenStatus(services, cluster) });
 }
 
 function json(result: TokenList | TokenDetails): Response {

@@ -36,10 +36,10 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
 }
 
 /** The admin API includes these fields. scripts/reference/openapi/schemas.ts describes them. */
-export function tokenStatus({ options, dns }: HttpServices, cluster: Cluster): TokenStatus {
+export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: Cluster): TokenStatus {
   // A declared member is not waiting until it has registered.
   const waiting = isSealed(cluster) ? [] : votersOf(cluster).filter((member) => member.from !== "");
-  const health = healthOf(cluster, Date.now());
+  const health = healthOf(cluster, discovery.systemNow());
   return {
     state: stateOf(cluster),
     label: cluster.label,

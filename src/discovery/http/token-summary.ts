@@ -8,8 +8,8 @@ import { healthOf, wantedSizeOf } from "../rules/signed/current-members.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { optionalTime, registeredCount } from "./status.ts";
 
-export function tokenSummary(cluster: Cluster): TokenSummary {
-  const now = Date.now();
+/** @param now Milliseconds since 1970. */
+export function tokenSummary(cluster: Cluster, now: number): TokenSummary {
   const health = healthOf(cluster, now);
   return {
     hash: tokenHash(cluster.token),

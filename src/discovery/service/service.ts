@@ -72,7 +72,8 @@ export async function createDiscovery(options: DiscoveryOptions): Promise<Discov
 /** The operations that HTTP, gRPC and DNS use. A call without a `Caller` is trusted. */
 export class Discovery extends LiveTokens {
   readonly activity: ActivityRecorder;
-  readonly #systemNow: () => number;
+  /** The system clock, in milliseconds since 1970. Ages and health use it; expiry uses `now`, which ignores jumps. */
+  readonly systemNow: () => number;
   readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
@@ -90,7 +91,7 @@ export class Discovery extends LiveTokens {
     super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = ownLogger;
-    this.#systemNow = systemNow;
+    this.systemNow = systemNow;
     this.#events = new EventLog(logger);
     this.#storage = new StorageLimit(registry.usage, options);
     this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
@@ -113,7 +114,7 @@ export class Discovery extends LiveTokens {
 
   /** Includes expired tokens until they are swept. */
   get health(): HealthCounts {
-    return this.registry.usage.health.at(this.#systemNow());
+    return this.registry.usage.health.at(this.systemNow());
   }
 
   /** The number of open long polls. */
@@ -124,7 +125,7 @@ export class Discovery extends LiveTokens {
   /** Stores the trusted time, and records an outage if the previous time is long past. Never rejects. */
   async saveTime(): Promise<void> {
     try {
-      await this.activity.alive(await this.registry.saveTime(this.clock.read().trusted, this.#systemNow()));
+      await this.activity.alive(await this.registry.saveTime(this.clock.read().trusted, this.systemNow()));
     } catch (error) {
       if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
     }
@@ -263,7 +264,7 @@ export class Discovery extends LiveTokens {
     const { message, from } = request;
     const token = message.token as Token;
     return this.#change(token, { from }, (state, moment) =>
-      acceptMessage(this.rules, state, request, { ...moment, systemNow: this.#systemNow() }),
+      acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() }),
     ).catch((error: unknown) =>
       message.purpose === "registration"
         ? this.#rethrowRegistration(registerRequestOf(message, from), error)

@@ -1,7 +1,7 @@
 /** A reported cluster's health in the status, the metrics, the admin API, the pages and DNS. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { listText } from "#cli/commands/token/text.ts";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
@@ -19,9 +19,7 @@ async function open() {
   const adminKeyFile = join(temporaryFolder(), "admin");
   writeFileSync(adminKeyFile, `ops ${KEY}`);
   const { app, clock, discovery } = await openHarness({ access: { adminKeyFile } });
-  const pass = (ms: number): void => void vi.setSystemTime((clock.now += ms));
-  pass(0);
-  onTestFinished(() => void vi.useRealTimers());
+  const pass = (ms: number): void => void (clock.now += ms);
   const text = async (path: string, headers = {}) => (await app.request(path, { headers })).text();
   const cluster = (label: string) => {
     const key = new TokenKey();
@@ -61,6 +59,7 @@ async function open() {
     text,
     pass,
     cluster,
+    clock,
     json: async (path: string) => JSON.parse(await text(path, { Authorization: `Bearer ${KEY}` })) as unknown,
     console: (path: string) => text(`/admin/${path}`, { cookie }),
     counts: async () =>
@@ -71,11 +70,11 @@ async function open() {
 }
 
 test("the status and the page show a cluster's health, and stop vouching for it when it falls silent", async () => {
-  const { cluster, json, text, pass } = await open();
+  const { cluster, json, text, pass, clock } = await open();
   const { path, report } = cluster("prod");
   const page = () => text(path, { Accept: "text/html" });
-  const time = new Date().toISOString();
-  await report({ healingFault: "<no> certificate" }, { lastBackup: Date.now() });
+  const time = new Date(clock.now).toISOString();
+  await report({ healingFault: "<no> certificate" }, { lastBackup: clock.now });
   const facts = { version: "3.5.16", db_bytes: 20_480, alarms: [] };
   expect(await json(`${path}?status`)).toMatchObject({
     health: "healthy",
@@ -96,7 +95,7 @@ test("the status and the page show a cluster's health, and stop vouching for it 
 });
 
 test("the metrics, the token list and the console follow clusters that degrade, fall silent and recover", async () => {
-  const { cluster, counts, console, json, pass } = await open();
+  const { cluster, counts, console, json, pass, clock } = await open();
   const names = async (query = "") =>
     [...(await console(`list${query}`)).matchAll(/token\?id=\w+">([^<]+)/g)].map(([, name]) => name).join();
   const [old, sick, young] = [cluster("old"), cluster("sick"), cluster("young")];
@@ -113,7 +112,7 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   expect(await console("list")).toMatch(
     /Needs attention <b>2<.*m2 is unreachable, checked .*no member has reported since/s,
   );
-  const list = listText(((await json("/admin/tokens")) as TokenList).tokens, Date.now());
+  const list = listText(((await json("/admin/tokens")) as TokenList).tokens, clock.now);
   expect(list).toMatch(/sick .* degraded \(checked 10m ago\) .* m2 is unreachable$/m);
   expect(list).toMatch(/old .* silent \(checked 15m ago\) /);
 

@@ -145,7 +145,7 @@ export class BrowserPages {
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { options, dns } = this.#services;
+    const { options, discovery, dns } = this.#services;
     if (found.type !== "live") return gonePage(found.tombstone, root, options, key?.kind === "signed");
     const { cluster } = found;
     return clusterPage({
@@ -159,7 +159,7 @@ export class BrowserPages {
       domain: dns?.domainOf(cluster),
       dnsAddress: dns?.addresses[0],
       needsKey: options.access.newKeyFile !== undefined,
-      now: Date.now(),
+      now: discovery.systemNow(),
     });
   }
 }

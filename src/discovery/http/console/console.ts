@@ -104,7 +104,7 @@ export function createConsole(services: HttpServices): App {
     "/admin/token",
     withToken((c, cluster) => {
       const notice = queryOf(c).has("extended") ? banner("good", "Token extended", html``) : "";
-      return page(c, tokenPage(cluster, root(c), notice));
+      return page(c, tokenPage(cluster, root(c), notice, discovery.systemNow()));
     }),
   );
   app.on(
@@ -114,7 +114,10 @@ export function createConsole(services: HttpServices): App {
       const given = (await parametersOf(c)).get("by") ?? "";
       const { by } = readParameters({ by: EXTENSION }, new URLSearchParams({ by: given }));
       if (c.req.method !== "POST")
-        return page(c, extendPage(cluster, root(c), given, extendCluster(cluster, by, Date.now()).expiresAt));
+        return page(
+          c,
+          extendPage(cluster, root(c), given, extendCluster(cluster, by, discovery.systemNow()).expiresAt),
+        );
       await discovery.extend(cluster.token, by, c.get("caller"));
       return seeOther(`${root(c)}admin/token?id=${idOf(cluster)}&extended`);
     }),
@@ -165,7 +168,7 @@ async function listView(
   const clusters = found.flatMap((it) => (it.type === "live" ? [it.cluster] : []));
   const deleted = queryOf(c).has("deleted") ? banner("good", "Token deleted", html``) : "";
   const notice = html`${deleted}${isComplete ? "" : readingBanner(counts.all)}`;
-  return { root: root(c), query, counts, clusters, next, notice, now: Date.now() };
+  return { root: root(c), query, counts, clusters, next, notice, now: discovery.systemNow() };
 }
 
 /** The search is a POST, so that a pasted token or discovery URL becomes a hash before it can reach a proxy's log. */

@@ -55,10 +55,12 @@ export class TokenCatalog {
   #changed: Set<Token> | undefined = new Set();
   readonly #reading: Promise<void>;
   readonly #patience = sleep(PATIENCE_MS, undefined, { ref: false });
+  readonly #now: () => number;
   readonly #unsubscribe: () => void;
   readonly #idle = setTimeout(() => this.#close(), IDLE_MS).unref();
 
-  constructor(discovery: Pick<Discovery, "all" | "onChange">, logger: Logger) {
+  constructor(discovery: Pick<Discovery, "all" | "onChange" | "systemNow">, logger: Logger) {
+    this.#now = discovery.systemNow;
     this.#unsubscribe = discovery.onChange(
       ({ token, before, after }) => {
         this.#changed?.add(token);
@@ -113,7 +115,7 @@ export class TokenCatalog {
   async #use(): Promise<void> {
     this.#idle.refresh();
     if (!this.isComplete) await Promise.race([this.#reading, this.#patience]);
-    const now = Date.now();
+    const now = this.#now();
     for (const [token, { at, line }] of this.#expiring) {
       if (now < at) continue;
       this.#expiring.delete(token);

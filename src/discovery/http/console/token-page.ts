@@ -20,9 +20,9 @@ const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1
 const MEMBERS_MAX = 9;
 const URLS_LENGTH_MAX = 200;
 
-export function tokenPage(cluster: Cluster, root: string, notice: Markup | ""): PageContent {
+/** @param now Milliseconds since 1970. */
+export function tokenPage(cluster: Cluster, root: string, notice: Markup | "", now: number): PageContent {
   const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
-  const now = Date.now();
   const [title, id, problem, health] = [
     nameOf(cluster),
     idOf(cluster),

@@ -247,6 +247,7 @@ test("the catalog keeps a deletion that overtakes its first reading, and closes 
   let subscriber: [ChangeListener, (SyncListeners | undefined)?] | undefined;
   const catalog = new TokenCatalog(
     {
+      systemNow: discovery.systemNow,
       onChange: (...given) => {
         subscriber = given;
         return () => undefined;
@@ -277,7 +278,7 @@ test("stopping the service during the catalog's first reading logs no failure", 
     }
   };
   const catalog = new TokenCatalog(
-    { all, onChange: () => () => undefined },
+    { all, onChange: () => () => undefined, systemNow: discovery.systemNow },
     createLogger("debug", (line) => logged.push(line)),
   );
   await expect.poll(() => catalog.isClosed || catalog.isComplete).toBe(true);
