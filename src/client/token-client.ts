@@ -19,6 +19,7 @@ export interface DiscoveryFlags {
 }
 
 export interface Founders {
+  /** The number of voting members that complete the cluster. */
   readonly size: number;
   /** The first `size` registrations: `NAME=URL[,NAME=URL…]`. */
   readonly values: readonly string[];

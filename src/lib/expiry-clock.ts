@@ -14,7 +14,9 @@ export interface ClockReading {
 }
 
 export interface ExpiryClockOptions {
+  /** Milliseconds since 1970, like `savedTime`. */
   readonly systemNow: () => number;
+  /** Milliseconds on a clock that never jumps. */
   readonly monotonicNow: () => number;
   /** The last trusted time of the previous run. Downtime looks like a jump forward and is treated as one. */
   readonly savedTime: number | undefined;

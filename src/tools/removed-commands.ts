@@ -13,6 +13,7 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["ETCDCTL_API=2 quorate ctl", "ETCDCTL_API=2 etcdctl"],
 ]);
 
+/** `ctl` rethrows this error, instead of printing it in etcdctl's format. */
 export class RemovedCommandError extends UsageError {}
 
 /** @throws RemovedCommandError that names the replacement, if the command was removed. */

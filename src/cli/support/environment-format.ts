@@ -3,6 +3,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 
+/** The values of `--format`. `formatEnvironment` describes each. */
 export const FORMATS = ["env", "export", "flags", "json"] as const;
 export type Format = (typeof FORMATS)[number];
 

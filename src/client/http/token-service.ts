@@ -62,6 +62,7 @@ export function send(
   });
 }
 
+/** Returns the Authorization header for a key (RFC 6750 §2.1), or no headers without a key. */
 export function bearer(key: string | undefined): Record<string, string> {
   return key === undefined ? {} : { authorization: `Bearer ${key}` };
 }

@@ -34,6 +34,7 @@ export class ClusterFullError extends RefusedError {
 }
 
 export interface RegistrationProgress {
+  /** The number of voting members that complete the cluster. */
   readonly size: number;
   /** Names of the members registered so far, in order. */
   readonly names: readonly string[];

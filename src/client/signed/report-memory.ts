@@ -15,6 +15,7 @@ export interface ReportMemory {
   keep(shown: Verified<Report> | "deleted" | undefined): void;
 }
 
+/** The file's name in the member's data directory. */
 export const REPORT_FILE = "quorate-report.json";
 
 /**

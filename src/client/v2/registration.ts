@@ -61,6 +61,7 @@ const PAUSE_LAST_MS = 30_000;
 /** A poll that ends sooner without an event is followed by a pause, because some services never hold polls open. */
 const QUIET_SHORTEST_MS = 1000;
 
+/** Call `start` once. Then follow each `request` step with `answered` and each `pause` step with `resumed`. */
 export class V2Registration {
   readonly #request: RegistrationRequest;
   readonly #id: string;

@@ -64,6 +64,7 @@ export const V2_ERROR = {
 /** The reason for a `quiet` response to a request that is not a long poll. */
 export const EMPTY_RESPONSE = "it sent an empty response";
 
+/** Combines the responses for the size key and the token's directory. Members are sorted in the order of registration. */
 export function listingOf(size: NodeResponse, { children, index }: NodeResponse): Listing {
   const members = sorted(children, (a, b) => a.createdIndex - b.createdIndex);
   return { type: "listing", size: size.node.value, members, index };

@@ -8,6 +8,7 @@ import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts
 export interface V3Listing {
   /** The stored text, which may not be a number. */
   readonly size: string;
+  /** The revision at which the members were read. */
   readonly revision: number;
   /** In the order of registration, including those beyond the size. */
   readonly members: readonly RegistryPair[];
@@ -34,6 +35,7 @@ export async function readRegistry(
   return { size: size.value, revision, members };
 }
 
+/** Returns the common prefix of a token's keys, `/_etcd/registry/TOKEN`. */
 export const folderOf = (token: string): string => join("/_etcd/registry", token);
 
 /** Like etcd, the client skips a key that holds no `NAME=URL`. */

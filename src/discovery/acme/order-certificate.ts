@@ -7,8 +7,10 @@ import { proxyFor } from "#wire/client/proxy-for.ts";
 import { discoveryAuthorities } from "#wire/pki/secure-context.ts";
 
 export interface CertificateOrder {
+  /** The URL of the CA's ACME directory (RFC 8555 §7.1.1). */
   readonly directory: string;
   readonly host: string;
+  /** An email address, without `mailto:`. */
   readonly contact: string | undefined;
   /** Private keys in PEM. */
   readonly accountKey: string;

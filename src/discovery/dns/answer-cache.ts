@@ -52,6 +52,7 @@ export function createScopes(seed: number): Scopes {
 }
 
 export interface AnswerCacheLimits {
+  /** The most answers in the cache. It must be a power of two. */
   readonly slots: number;
   readonly bytesMax: number;
 }

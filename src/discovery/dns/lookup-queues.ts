@@ -7,6 +7,7 @@
 const RUNNING_MAX = 4;
 const WAITING_MAX = 512;
 
+/** Check `isFull` before each `run`, because `run` does not enforce the limit on waiting queries. */
 export class LookupQueues {
   readonly #networks = new Map<string, { running: number; readonly waiting: (() => void)[] }>();
 

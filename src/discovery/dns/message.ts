@@ -17,6 +17,7 @@ export interface MessageHeader {
   /** `FLAG` bits. */
   readonly flags: number;
   readonly opcode: number;
+  /** Only the low four bits are written. The high bits belong in the OPT record (RFC 6891 §6.1.3). */
   readonly rcode: number;
 }
 

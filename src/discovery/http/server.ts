@@ -65,6 +65,7 @@ export interface HttpServerOptions {
   /** Called for each connection that exceeds `clientLimit`. */
   readonly onClientLimit: (client: string) => void;
   readonly grpcMethods: Methods;
+  /** The longest time that a long poll stays open. The limit for stalled connections is extended by this time. */
   readonly waitTimeoutMs: number;
   readonly timeouts?: RequestTimeouts;
   /** Returns the registry index for error responses that are sent before routing. */

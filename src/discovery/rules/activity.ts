@@ -27,7 +27,7 @@ export interface Hour {
 export type Interval = readonly [from: number, to: number];
 
 export interface Uptime {
-  /** When recording began. */
+  /** When recording began, in milliseconds since 1970. */
   readonly since: number;
   /** The times at which no front end could write to the registry, in order and without overlaps. */
   readonly outages: readonly Interval[];
@@ -35,6 +35,7 @@ export interface Uptime {
 
 export interface Activity extends Uptime {
   readonly hours: readonly Hour[];
+  /** The time of the reading, in milliseconds since 1970. */
   readonly now: number;
 }
 

@@ -47,6 +47,7 @@ export const VALUES_LENGTH_MAX = 262_144;
 const WINDOW_KEPT_MS_MAX = 8760 * 3_600_000;
 
 export interface Rules {
+  /** The largest `size` of a token, in voting members. */
   readonly maxSize: number;
   /** The time from creation to expiry. A tombstone is stored for the same time. */
   readonly tokenTtlMs: number;
@@ -216,6 +217,7 @@ export interface RegistrationPlan {
   /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
   readonly cluster: Cluster;
   readonly member: Member;
+  /** The member's position in `cluster.members`, from 0. */
   readonly rank: number;
   readonly role: MemberRole;
 }

@@ -29,6 +29,7 @@ export function normalHostName(text: string): string | undefined {
   return name === undefined || /(?:^|\.)\d+$/.test(name) ? undefined : name;
 }
 
+/** Checks only the form of the text. The token need not exist. */
 export function isMintedToken(text: string): text is Token {
   return MINTED_TOKEN.test(text);
 }

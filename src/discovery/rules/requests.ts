@@ -22,6 +22,7 @@ export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
 }
 
 export interface CreateRequest extends Ownership, Pick<Cluster, "idempotencyHash" | "parametersHash"> {
+  /** The number of voting members. */
   readonly size: number;
   readonly domain?: string | undefined;
   /** The port for the client SRV records, from 1 to 65535. */
@@ -48,16 +49,19 @@ export interface RegisterRequest {
   readonly publicUrl?: string | undefined;
 }
 
+/** A token must match every filter that is set. */
 export interface TokenQuery {
   readonly label?: string | undefined;
   readonly createdBy?: string | undefined;
   readonly domain?: string | undefined;
   readonly state?: ClusterState | undefined;
+  /** A result of `tokenHash`. */
   readonly hash?: string | undefined;
   /** Selects the tokens with a refusal that still matters. */
   readonly refused?: boolean | undefined;
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
+  /** The most tokens in one page. A page may have fewer although more tokens match. */
   readonly limit: number;
   /** The `next` of the previous step. */
   readonly cursor?: string | undefined;

@@ -17,7 +17,7 @@ export interface DiscoveryOptions extends StorageOptions {
   /** Default: a week. */
   readonly tokenTtlMs?: number;
   readonly reportTtlMs?: Rules["reportTtlMs"];
-  /** Default: 100. */
+  /** The largest `size` of a token, in voting members. Default: 100. */
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];

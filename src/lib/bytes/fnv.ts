@@ -3,6 +3,7 @@
 /** The standard initial value. Use a random one if a client could harm others by choosing colliding keys. */
 export const FNV_OFFSET_BASIS = 0x811c_9dc5;
 
+/** Mixes one byte into a hash. The result is a signed 32-bit integer, so it can be negative. */
 export function fnvStep(hash: number, byte: number): number {
   return Math.imul(hash ^ byte, 0x0100_0193);
 }

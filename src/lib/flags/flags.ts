@@ -109,6 +109,7 @@ export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
 }
 
+/** Adds a second name that works only on the command line. Use `formerly` if its variable must also work. */
 export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
   return { ...flag, alias };
 }

@@ -9,6 +9,7 @@ import { TokenBucket } from "./token-bucket.ts";
 export interface ClientQuota {
   /** The size of a bucket. 0 means no limit. */
   readonly burst: number;
+  /** The tokens that a client regains each second. */
   readonly perSecond: number;
   /** Beyond this number, the client that has been idle longest regains its whole quota. */
   readonly clientsMax: number;

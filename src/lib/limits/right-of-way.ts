@@ -22,6 +22,7 @@ export class Usage {
   }
 }
 
+/** All times are in milliseconds. */
 export class RightOfWay {
   #light: Usage | undefined;
   #activeUntil = 0;

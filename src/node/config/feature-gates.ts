@@ -10,6 +10,7 @@ export type Features = Readonly<Record<Feature, boolean>>;
 export interface FeatureGate {
   readonly help: string;
   readonly stage: "ALPHA" | "BETA";
+  /** The default, which `AllAlpha` or `AllBeta` overrides. Absent means off. */
   readonly isOn?: true;
   /** The flag of etcd 3.5. */
   readonly formerFlag?: string;

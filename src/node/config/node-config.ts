@@ -29,11 +29,14 @@ export interface NodeConfig {
   readonly dataDir: string;
   /** If empty, the WAL is in `<dataDir>/member/wal`. */
   readonly walDir: string;
+  /** The number of applied entries after which a snapshot is taken. */
   readonly snapshotCount: number;
   /** Replaces `snapshotCount` while the cluster version is 3.6 or later. */
   readonly snapshotCountSince36: number;
   readonly snapshotCatchUpEntries: number;
+  /** The number of snapshot files to keep. 0 keeps all. */
   readonly maxSnapshots: number;
+  /** The number of WAL segments to keep. 0 keeps all. */
   readonly maxWals: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -68,10 +71,12 @@ export interface NodeConfig {
   readonly secretFile: string;
   readonly joinOnly: boolean;
   readonly rejoin: boolean;
+  /** How long a member must be silent before it is replaced. */
   readonly replaceAfterMs: number;
   /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
   readonly backupTo: string;
   readonly backupIntervalMs: number;
+  /** The number of backups to keep, at least 1. */
   readonly backupKeep: number;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
@@ -111,7 +116,9 @@ export interface NodeConfig {
   readonly proxyFailureWaitMs: number;
   readonly proxyRefreshIntervalMs: number;
   readonly proxyDialTimeoutMs: number;
+  /** 0 means no limit. */
   readonly proxyWriteTimeoutMs: number;
+  /** 0 means no limit. */
   readonly proxyReadTimeoutMs: number;
 
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";

@@ -27,6 +27,7 @@ export interface FileOnly {
   readonly discoveryServerName: string;
 }
 
+/** The file-only settings of a node that has no configuration file. */
 export const NO_FILE: FileOnly = { clientAllowedCommonNames: [], discoveryServerName: "" };
 
 const FILE_ONLY = {

@@ -20,6 +20,7 @@ import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
+/** Means `stderr`, but cannot be combined with other outputs. */
 export const DEFAULT_LOG_OUTPUT = "default";
 
 const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];

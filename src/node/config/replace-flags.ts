@@ -3,6 +3,7 @@ import { boolean, duration, type Flag } from "#lib/flags/flags.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 
+/** The value is in milliseconds, from one second to one week. */
 export const REPLACE_AFTER_FLAG: Flag<number> = {
   ...duration("how long a member must be silent before it is replaced", "5m", 1000, WEEK_MS),
   // As a Go duration, a configuration file would give it in nanoseconds and bypass the minimum.

@@ -26,11 +26,13 @@ export interface V3Config {
   readonly batchLimit: number;
   readonly maxTxnOps: number;
   readonly autoCompaction: AutoCompaction | undefined;
+  /** The maximum number of revisions that one batch removes. */
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
   readonly enableGrpcGateway: boolean;
   /** Infinity means no limit. */
   readonly maxConcurrentStreams: number;
+  /** The minimum time between a client's pings. A faster client is disconnected. */
   readonly grpcKeepaliveMinTimeMs: number;
   /** 0 disables pings. */
   readonly grpcKeepaliveIntervalMs: number;
@@ -46,13 +48,15 @@ export interface V3Config {
   readonly compactHashCheckMs: number;
   readonly leaseCheckpoint: boolean;
   readonly leaseCheckpointPersist: boolean;
+  /** The interval of progress notifications. A watch stream raises it to at least 100 ms and adds up to 10% of jitter. */
   readonly watchProgressMs: number;
+  /** The interval for checking whether a downgrade is complete. 0 disables the check. */
   readonly downgradeCheckMs: number;
   readonly warningApplyMs: number;
   /** A unary call that takes longer is logged. */
   readonly slowCallMs: number;
   readonly features: Features;
-  /** 0 disables defragmentation at start-up. */
+  /** The database is defragmented at start-up if that frees at least this many MiB. 0 disables it. */
   readonly bootstrapDefragThresholdMb: number;
   readonly stopGrpcOnDefrag: boolean;
 }

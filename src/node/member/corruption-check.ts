@@ -21,6 +21,7 @@ export interface CorruptionCheckOptions {
   readonly linearize: () => Promise<void>;
   /** Raises the CORRUPT alarm for the whole cluster. */
   readonly raiseAlarm: () => void;
+  /** Appears only in the log. `fetchHash` must enforce its own time limit. */
   readonly timeoutMs: number;
   readonly logger: Logger;
 }

@@ -30,6 +30,7 @@ const RETRY_MS = 50;
 
 export interface MemberChangesOptions {
   readonly engine: Engine;
+  /** `--strict-reconfig-check`. */
   readonly isStrict: boolean;
   readonly metrics: Pick<NodeMetrics, "learnerPromoted" | "learnerNotPromoted">;
   readonly logger: Logger;

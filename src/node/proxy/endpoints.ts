@@ -14,6 +14,7 @@ export interface EndpointsOptions {
   /** Fetches the current client URLs, or undefined if no member responds. */
   readonly fetchUrls: () => Promise<readonly string[] | undefined>;
   readonly refreshIntervalMs: number;
+  /** How long an endpoint stays unavailable after a failure. */
   readonly failureWaitMs: number;
   readonly logger: Logger;
   /** Returns a number in [0, 1). */

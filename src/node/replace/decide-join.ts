@@ -10,11 +10,13 @@ import type { Survey } from "./survey.ts";
 export interface Newcomer extends Registrant {
   /** The token's size. */
   readonly size: number;
+  /** How long a member must be silent before this machine replaces it. */
   readonly replaceAfterMs: number;
   /** Whether it waits for a place while the cluster is full. */
   readonly isSpare?: boolean;
 }
 
+/** `leftMs` is the time until a silent member may be replaced. It is absent for any other wait. */
 export type JoinDecision = { readonly reason: string } & (
   | { readonly type: "wait"; readonly leftMs?: number }
   | { readonly type: "full" }

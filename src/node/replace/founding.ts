@@ -72,6 +72,7 @@ export type Beginning =
   | { readonly type: "found"; readonly cluster: InitialCluster }
   | { readonly type: "join"; readonly report: Report };
 
+/** `time` is the timestamp for the registration, in milliseconds since 1970. */
 export type FoundingStep =
   | Beginning
   | { readonly type: "wait"; readonly reason: string }

@@ -1,6 +1,7 @@
 /** Judges from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 import type { Survey } from "./survey.ts";
 
+/** `sinceMs` is the `endMs` of the survey after which the member has sent nothing. It is a time, not a duration. */
 export type Liveness =
   | { readonly type: "alive" | "unknown"; readonly reason: string }
   | { readonly type: "silent"; readonly sinceMs: number };

@@ -17,6 +17,7 @@ export interface Pending {
   readonly ticket: number;
   /** Monotonic milliseconds. */
   readonly startedAt: number;
+  /** The time at which the request expires, on the clock of `startedAt`. */
   readonly deadline: number;
   /** The encoded proposal. Empty for reads and membership changes. */
   readonly data: Uint8Array;

@@ -10,7 +10,6 @@ const PUT_OVERHEAD = 256;
 const LEASE_COST = 64;
 
 /** Returns the cost in bytes, or 0 if the request does not grow the database. */
-/** Estimates the bytes that a request adds to the database. */
 export function quotaCostOf<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
 export function quotaCostOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
   switch (kind) {

@@ -5,6 +5,7 @@ import { codeOf, messageOf } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
 export interface ProgramFailure {
+  /** 1 if a signal ended the program, or if it could not start. */
   readonly exitCode: number;
   /** The message in Go's wording. */
   readonly message: string;

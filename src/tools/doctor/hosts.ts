@@ -9,8 +9,10 @@ export interface AdvertisedMember {
 
 type Reach = "network" | "local" | "none";
 
+/** @param host An IPv6 address must have no brackets. */
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
+/** Does not resolve names. @param host An IPv6 address must have no brackets. */
 export const isLoopback = (host: string): boolean =>
   host === "localhost" || host === "::1" || /^127(?:\.\d+){3}$/.test(host);
 

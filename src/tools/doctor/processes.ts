@@ -9,6 +9,7 @@ export interface Process {
   readonly isQuorateNode: boolean;
   /** The TCP ports and socket files that it listens on. */
   readonly listensOn: readonly (number | string)[];
+  /** Whether it has `member/snap/db` or `member/lock` of the examined data directory open. */
   readonly holdsData: boolean;
 }
 

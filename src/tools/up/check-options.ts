@@ -20,6 +20,7 @@ export const FLAGS: Rule = [
   'an array of strings, such as ["--log-level=debug"]',
   (value) => Array.isArray(value) && value.every((word) => word === "" || isText(word)),
 ];
+/** The upper bound is the longest delay that Node's timers accept. */
 export const MILLISECONDS = integer(1, 2 ** 31 - 1);
 
 /** @returns the names of the options that are set. @throws UsageError */

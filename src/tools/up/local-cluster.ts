@@ -38,6 +38,7 @@ export interface LocalClusterOptions extends PlanOptions {
   readonly given: ReadonlySet<string>;
   /** Additional flags for every member. */
   readonly flags: readonly string[];
+  /** The limit for each wait. The default is `TIMEOUT_MS` of the supervisor. */
   readonly timeoutMs?: number | undefined;
 }
 

@@ -7,9 +7,12 @@ import { memberNames, type Plan, type PlannedMember, SERVICE } from "./plan.ts";
 import { PORT_STEP, type PortClaims } from "./ports.ts";
 
 export interface PlanOptions {
+  /** The number of founding members. */
   readonly size: number;
+  /** The number of further members, which become proxies. */
   readonly extra: number;
   readonly dns: boolean;
+  /** A real etcd to run as members, or empty for `quorate node`. */
   readonly etcd: string;
   /** The client port of the first member. With 0, all ports are arbitrary. */
   readonly port: number;

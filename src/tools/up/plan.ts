@@ -1,5 +1,6 @@
 /** The processes of a local cluster and their command lines. Pure. */
 
+/** Both ports are on 127.0.0.1 and form one claimed pair, so `peerPort` is `clientPort + 1`. */
 export interface PlannedMember {
   readonly name: string;
   readonly clientPort: number;

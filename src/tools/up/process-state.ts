@@ -23,6 +23,7 @@ export type ProcessState =
 
 export interface ProcessStatus {
   readonly name: string;
+  /** The client URL of a member or proxy, or the base URL of the discovery service. */
   readonly address: string;
   readonly state: ProcessState;
 }

@@ -24,7 +24,7 @@ export interface GrpcClientOptions extends GrpcChannelOptions {
    * for an endpoint and is retried until its deadline.
    */
   readonly attemptsMax?: number;
-  /** The limit for a unary request. */
+  /** The limit for a unary request. The default is 2 MiB. */
   readonly sendBytesMax?: number;
   /** The limit for each response. The default is unlimited, as in etcd's client. */
   readonly receiveBytesMax?: number;

@@ -26,6 +26,7 @@ interface RequestContent {
 
 export interface MemberRequest extends RequestContent {
   readonly path: string;
+  /** The limit for the response's body. The default is 4 MiB. */
   readonly responseBytesMax?: number;
 }
 
@@ -45,6 +46,7 @@ export interface HttpRequest extends RequestContent {
 }
 
 export interface HttpClientOptions extends DialOptions {
+  /** Returns the HTTP proxy for a target, or undefined to connect directly. */
   readonly proxyFor?: (target: DialTarget) => URL | undefined;
 }
 

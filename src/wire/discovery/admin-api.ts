@@ -27,5 +27,6 @@ export interface TokenList {
 }
 
 export interface TokenDetails extends TokenSummary, TokenStatus {
+  /** The discovery URL. */
   readonly url: string;
 }

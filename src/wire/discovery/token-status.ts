@@ -4,13 +4,14 @@ export interface StatusMember {
   readonly id: string;
   readonly name: string;
   readonly peer_urls: readonly string[];
+  /** The position in `members`, from 0. */
   readonly rank: number;
   readonly role: "member" | "learner" | "proxy";
   /** Present for a reported member. Empty until that member has started. */
   readonly client_urls?: readonly string[];
   /** RFC 3339. Absent for a reported member. */
   readonly registered_at?: string;
-  /** The client's address. Absent for a declared member that has not registered yet. */
+  /** The client's address. Absent for a reported member, and for a declared member that has not registered yet. */
   readonly from?: string | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
   readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
@@ -48,12 +49,15 @@ export interface TokenStatus {
   readonly label?: string | undefined;
   /** The state as a human-readable phrase. */
   readonly summary: string;
+  /** The wanted number of voting members. */
   readonly size: number;
+  /** The number of voting members in the last report, or else of all registrations, including proxies. */
   readonly registered: number;
+  /** The number of voting members that can still join. */
   readonly missing: number;
   /** The members of the last report, or else the registrations. */
   readonly members: readonly StatusMember[];
-  /** The members that are waiting for the missing ones. */
+  /** The members that are waiting for the missing ones. `since` is RFC 3339. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
   readonly warnings: readonly string[];
   /** The last ten refused registrations, oldest first. */
@@ -64,9 +68,11 @@ export interface TokenStatus {
   readonly domain?: string | undefined;
   /** The port in the client SRV records and the start commands. */
   readonly client_port: number;
+  /** RFC 3339. */
   readonly created_at: string;
-  /** Absent if the token never expires. */
+  /** RFC 3339. Absent if the token never expires. */
   readonly expires_at?: string | undefined;
+  /** Lower-case hex. Absent until the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
   /** Absent until the cluster has reported, like the three fields below. */
   readonly health?: "healthy" | "degraded" | "silent" | undefined;

@@ -67,6 +67,7 @@ export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
   return new EtcdError(outcome, error);
 }
 
+/** Callers treat this error as "not applied", and may repeat the call, even a write. */
 export function unavailable(message: string): EtcdError {
   return new EtcdError("unavailable", { code: Code.unavailable, message });
 }

@@ -13,8 +13,9 @@ export interface Pair {
 }
 
 export interface RangeQuery extends KeySpan {
+  /** The most pairs to return. Absent or 0 means no limit. */
   readonly limit?: number;
-  /** Reads a past revision, which fails after a compaction. */
+  /** Reads a past revision, which fails after a compaction. Absent or 0 reads the current one. */
   readonly revision?: number;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;
@@ -27,6 +28,7 @@ export interface RangeResult {
   readonly pairs: readonly Pair[];
   /** The number of keys in the span, regardless of `limit`. */
   readonly count: number;
+  /** Whether `limit` left out some pairs. */
   readonly more: boolean;
 }
 

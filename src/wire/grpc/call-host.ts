@@ -9,6 +9,7 @@ export interface CallHost {
   readonly methods: ReadonlyMap<string, ServedMethod>;
   /** Service names, such as `etcdserverpb.KV`. */
   readonly services: ReadonlySet<string>;
+  /** The limit for each message of a call. */
   readonly receiveBytesMax: number;
   /** The accepted values of `grpc-encoding`. */
   readonly encodings: readonly string[];

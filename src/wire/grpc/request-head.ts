@@ -10,6 +10,7 @@ export interface RequestHead {
   readonly method: string;
   readonly path: string;
   readonly scheme: string;
+  /** `:authority`, or else the Host header. Empty if the request has neither. */
   readonly authority: string;
   /** Alternating names and values in the client's order, without pseudo-headers. */
   readonly fields: readonly string[];
@@ -23,6 +24,7 @@ export interface RequestHead {
 export interface GrpcHead {
   /** The content type of the response. */
   readonly contentType: string;
+  /** Undefined if `grpc-timeout` is absent or invalid. */
   readonly timeoutMs: number | undefined;
   /** The value of `grpc-encoding`. Empty or `identity` means uncompressed. */
   readonly encoding: string;

@@ -7,6 +7,7 @@ import { UsageError } from "#lib/errors.ts";
 import { commonNameOf } from "./common-name.ts";
 import { matchesHost } from "./host-name.ts";
 
+/** At most one list may have entries. Two empty lists allow every name. */
 export interface AllowedNames {
   readonly commonNames: readonly string[];
   readonly hostnames: readonly string[];

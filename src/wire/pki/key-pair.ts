@@ -4,6 +4,7 @@ import { messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { unusable } from "./reloading.ts";
 
+/** The contents of the two files, in PEM. */
 export interface KeyPair {
   readonly cert: Buffer;
   readonly key: Buffer;

@@ -26,6 +26,7 @@ export interface IssuerIdentity {
   readonly keyId: ArrayBuffer;
 }
 
+/** Uses the certificate's subject key identifier, or derives one from its public key (RFC 5280 §4.2.1.2). */
 export function identityOf(issuer: X509Certificate): IssuerIdentity {
   const { subject, subjectPublicKeyInfo, extensions = [] } = parseCertificate(issuer).tbsCertificate;
   const own = extensions.find(({ extnID }) => extnID === id_ce_subjectKeyIdentifier);

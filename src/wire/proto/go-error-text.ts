@@ -8,6 +8,7 @@ const NAMES: ReadonlyMap<Code, string> = new Map(
   Object.entries(Code).map(([name, code]) => [code, `${name.charAt(0).toUpperCase()}${name.slice(1)}`]),
 );
 
+/** Returns a name such as `DeadlineExceeded`, or `Code(N)` for an unknown code. */
 export function goCodeName(code: Code): string {
   return code === Code.ok ? "OK" : (NAMES.get(code) ?? `Code(${code})`);
 }

@@ -21,5 +21,6 @@ export function keyRange(key: string, rangeEnd: string): KeyRange {
   return { start: key, end: rangeEnd === OPEN_END ? undefined : rangeEnd, isSingle: false };
 }
 
+/** Like `keyRange`, for the bytes of a request. The result has latin1 strings. */
 export const keyRangeOf = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
   keyRange(latin1Of(key), latin1Of(rangeEnd));

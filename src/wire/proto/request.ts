@@ -23,6 +23,7 @@ export interface Request {
   /** Nanoseconds since 1970; 0: never. */
   readonly expiration: bigint;
   readonly wait: boolean;
+  /** The first index that a watch reports (`waitIndex`), or 0 for the next change. */
   readonly since: number;
   readonly recursive: boolean;
   readonly sorted: boolean;

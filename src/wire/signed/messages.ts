@@ -172,6 +172,7 @@ export function isValidAt({ time }: RecoveryMessage, date: number): boolean {
   return date >= time - CLOCK_SKEW_MAX_MS && date <= time + RECOVERY_VALID_MS;
 }
 
+/** Deletes the token. */
 export interface Deletion extends Signed {
   readonly purpose: "deletion";
 }

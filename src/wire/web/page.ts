@@ -26,6 +26,7 @@ export interface Page {
   readonly live?: "open" | "seen";
   /** Extra header content, such as a sign-out button. */
   readonly aside?: Markup;
+  /** The HTTP status. The default is 200. */
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
 }

@@ -94,6 +94,7 @@ export function peerUrlOf({ scheme, host, peerPort }: PlannedMember): string {
   return `${scheme}://${host}:${peerPort}`;
 }
 
+/** The URL is always http, because a member's `scheme` applies only to its peer URL. */
 export function clientUrlOf({ host, clientPort }: PlannedMember): string {
   return `http://${host}:${clientPort}`;
 }

@@ -42,6 +42,7 @@ export interface CommandContext {
   readonly domain?: string | undefined;
   /** The address on which the service listens for DNS queries. */
   readonly dnsAddress?: HostPort | undefined;
+  /** `--dns-client-port`, which applies to a cluster without its own `clientPort`. */
   readonly defaultClientPort: number;
   /** Whether the service runs with `--new-key`. */
   readonly needsKey?: boolean | undefined;

@@ -16,10 +16,12 @@ import { problemOf } from "../token-summary.ts";
 import { type CatalogQuery, FILTERS, type Filter, idOf } from "./token-catalog.ts";
 
 export interface ListView {
+  /** The relative path to the service's root. */
   readonly root: string;
   readonly query: CatalogQuery;
   readonly counts: Readonly<Record<Filter, number>>;
   readonly clusters: readonly Cluster[];
+  /** The `after` of the next page. Undefined on the last page. */
   readonly next: string | undefined;
   readonly notice: Markup | "";
   /** Milliseconds since 1970. */

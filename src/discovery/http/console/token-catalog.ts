@@ -15,6 +15,7 @@ import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
 import { problemOf } from "../token-summary.ts";
 import { SortedLines } from "./sorted-lines.ts";
 
+/** `attention` selects the tokens whose `problemOf` is `fault` or `incomplete`. */
 export const FILTERS = ["all", "attention", "waiting", "complete"] as const;
 export type Filter = (typeof FILTERS)[number];
 

@@ -12,6 +12,7 @@ export interface CopiedToken {
 }
 
 export interface RegistryPosition {
+  /** The position of the whole registry, which is also its SOA serial. */
   readonly serial: number;
   /** A token without a record starts above this index. */
   readonly indexFloor: number;
@@ -28,6 +29,7 @@ export interface CopySource extends RegistryPosition {
   close?(): Promise<void>;
 }
 
+/** A copy calls `add` for each token, then `readBack`, then `publish`. It calls `close` last, also after a failure. */
 export interface CopyTarget {
   readonly location: string;
   /** May only buffer the token. */
@@ -44,6 +46,7 @@ export interface CopyOptions {
   readonly openTarget: () => Promise<CopyTarget>;
   /** Accepts a source that keeps changing. The copy skips the indexes and serials that the source may still use. */
   readonly isLive: boolean;
+  /** Called after each token. Both numbers count tokens, including tombstones. */
   readonly onProgress?: (step: "copying" | "verifying", done: number, count: number) => void;
 }
 

@@ -10,6 +10,7 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 const QUEUED_MAX = 100_000;
 
 export interface BatcherOptions<Item, Result> {
+  /** The most batches in flight at once. */
   readonly inFlightMax: number;
   /** Returns one result for each item, in order. */
   readonly send: (items: readonly Item[]) => Promise<readonly Result[]>;

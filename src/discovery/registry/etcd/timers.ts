@@ -24,4 +24,5 @@ export function backOff(timers: Timers): Promise<void> {
   return new Promise((resolve) => void timers.after(RETRY_MS, resolve));
 }
 
+/** The pause before a failed call or a probe of an unreachable cluster is repeated. */
 export const RETRY_MS = 100;

@@ -12,6 +12,7 @@ const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
 const APPLICATION_ID = 0x71_75_6f_72;
 
 export interface Migration {
+  /** The number in the file's name, from 1. */
   readonly version: number;
   readonly sql: string;
 }

@@ -11,9 +11,11 @@ import type {
   Tombstone,
 } from "#discovery/rules/cluster.ts";
 
+/** A cluster, or a tombstone if `gone_at` is set. Each `*_at` is in milliseconds since 1970. `migrations/` has the schema. */
 export interface ClusterRow {
   readonly created_index: number;
   readonly token: string;
+  /** A signed token is `custom` and has `signed` set. */
   readonly kind: "minted" | "custom";
   readonly size: number;
   readonly created_at: number;
@@ -37,12 +39,15 @@ export interface ClusterRow {
 }
 
 export interface MemberRow {
+  /** The `created_index` of the cluster's row. */
   readonly cluster: number;
   readonly created_index: number;
   readonly member_id: string;
   readonly value: string;
   readonly name: string;
+  /** A JSON array of strings. */
   readonly peer_urls: string;
+  /** Milliseconds since 1970. */
   readonly registered_at: number;
   readonly client: string;
   readonly discovery_url: string | null;
@@ -52,6 +57,7 @@ export interface MemberRow {
 }
 
 export interface RemovedRow {
+  /** The `created_index` of the cluster's row. */
   readonly cluster: number;
   readonly removed_index: number;
   readonly client: string | null;

@@ -42,7 +42,7 @@ const FREE_REPORT_MS = 3_600_000;
 const SPARE_MEMBERS = 2;
 
 export interface SignedMoment extends Moment {
-  /** The system's clock, which clients see in the Date header. `now` ignores a correction for an hour. */
+  /** The system's clock in milliseconds since 1970, as in the Date header. `now` ignores a correction for an hour. */
   readonly systemNow: number;
 }
 

@@ -6,6 +6,7 @@ import { refuse } from "../refusal.ts";
 export const SIGNED_ONLY =
   'this is a signed token, which etcd cannot use by itself; start etcd with `quorate join --discovery "$JOIN_URL" -- etcd …`';
 
+/** Checks only the form of the text. The token need not exist. */
 export function isSignedToken(text: string): text is Token {
   return SIGNED_TOKEN.test(text);
 }

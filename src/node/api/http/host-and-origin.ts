@@ -24,6 +24,7 @@ export class HostAndOriginPolicy {
     return this.#hosts.has(name) ? undefined : plainError(421, unrecognizedHost(name));
   }
 
+  /** Returns no headers for an origin that is not allowed. */
   corsHeaders(origin: string): HeaderList {
     if (this.#origins === undefined) return ANY_ORIGIN;
     return this.#origins.has(origin) ? corsHeadersFor(origin) : [];

@@ -24,6 +24,7 @@ export interface Rates {
   readonly size: readonly number[];
   /** Changes per second. */
   readonly changes: readonly number[];
+  /** Reads per second. Both rates have one value fewer than `size`, because a rate needs two samples. */
   readonly reads: readonly number[];
 }
 

@@ -11,6 +11,7 @@ export interface KeyEntry {
   readonly type: "key";
   readonly key: string;
   readonly preview: string;
+  /** The size of the whole value, without the key. */
   readonly bytes: number;
   /** The key's lease or TTL with the remaining time, if it has one. */
   readonly expiry: string | undefined;

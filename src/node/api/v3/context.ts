@@ -29,7 +29,7 @@ export interface V3ApiOptions extends Pick<V3Config, Setting> {
   readonly clientCertAuth: boolean;
   /** `--max-request-bytes`. */
   readonly maxRequestBytes: number;
-  /** Replaces the default limit on the memory of all watches. */
+  /** The limit on the estimated memory of all watches. The default is 1 GiB. */
   readonly watchBytesMax?: number;
   /** `--metrics extensive`. */
   readonly isExtensive: boolean;

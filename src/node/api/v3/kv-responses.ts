@@ -32,6 +32,7 @@ export function* rangePieces(range: OpenRange, header = range.header): Steps<Pie
   return pieces;
 }
 
+/** @throws RpcError resourceExhausted */
 export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
   const pieces = new Pieces();
   pieces.raw(rpc.encodePutResponse({ ...put, header }));
@@ -39,6 +40,7 @@ export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header)
   return pieces;
 }
 
+/** @throws RpcError resourceExhausted */
 export function* deletionPieces(
   deletion: OpenWrite<rpc.DeleteRangeResponse>,
   header = deletion.header,

@@ -99,9 +99,11 @@ export interface DatabasePort {
 }
 
 export interface KvHash {
+  /** The CRC-32C for Maintenance.HashKV. */
   readonly hash: number;
   /** The last revision that the hash covers. */
   readonly hashRevision: number;
+  /** The compact revision that the hash is based on, or -1 if no compaction preceded it. */
   readonly compactRevision: number;
   /** The current revision. */
   readonly revision: number;

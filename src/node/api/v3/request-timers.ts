@@ -61,6 +61,7 @@ export class RequestTimers {
     return timed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
   }
 
+  /** @param events The number of events that `run` sends. Unless it is 0, the time per event is also recorded. */
   watch(work: WatchWork, run: () => void, events = 0): void {
     const start = this.#presented.is37 ? performance.now() : undefined;
     run();

@@ -7,6 +7,7 @@ import type { NodeConfig } from "#node/config/node-config.ts";
 export interface DataPaths {
   readonly member: string;
   readonly wal: string;
+  /** `member/snap`, which also holds the v3 database. */
   readonly snapshots: string;
 }
 

@@ -3,6 +3,7 @@ import { assert, must } from "#lib/assert.ts";
 
 const NOTHING = new Uint8Array(0);
 
+/** Check `length` before a read: taking more bytes than the queue holds fails an assertion. */
 export class ByteQueue {
   #chunks: Uint8Array[] = [];
   /** The index of the first chunk with unread bytes. */

@@ -65,6 +65,7 @@ export class MessageFrameReader {
 export class MessageDecoder implements StreamDecoder {
   readonly #frames: MessageFrameReader;
 
+  /** @param bytesMax A larger message makes `next` throw RefusedError malformed_stream. */
   constructor(bytesMax: number) {
     this.#frames = new MessageFrameReader(bytesMax);
   }

@@ -29,6 +29,7 @@ export interface BackupTurn {
 
 export interface ScheduleOptions {
   readonly name: string;
+  /** In hex, as `formatId` writes it. */
   readonly clusterId: string;
   readonly intervalMs: number;
   readonly results: Pick<BackupResults, "succeeded" | "failed">;

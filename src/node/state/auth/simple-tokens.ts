@@ -19,7 +19,7 @@ export class SimpleTokens {
   /** Ordered by last use, which is also the order of expiry. */
   readonly #tokens = new Map<string, Token>();
 
-  /** @param ttlMs The lifetime of a token after its last use. */
+  /** @param ttlMs The lifetime of a token after its last use. 0 or less selects the default. */
   constructor(ttlMs: number) {
     this.#ttlMs = ttlMs > 0 ? ttlMs : TTL_DEFAULT_MS;
   }

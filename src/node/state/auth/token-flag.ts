@@ -19,6 +19,7 @@ export interface JwtOptions {
   /** A path is empty if the option is absent. */
   readonly publicKeyFile: string;
   readonly privateKeyFile: string;
+  /** The lifetime of a token from its signing. Using the token does not extend it. */
   readonly ttlMs: number;
   /** The names of unknown options, which cause a warning as in etcd. */
   readonly unknown: readonly string[];

@@ -18,8 +18,9 @@ const SLICE_HISTORIES = 2000;
 /** The default number of revisions deleted in one slice, which is etcd's batch size. */
 export const SLICE_DELETES = 1000;
 
-/** Both readers return NEVER_COMPACTED if the backend has no such mark. */
+/** Returns the revision of the last requested compaction, or NEVER_COMPACTED. */
 export const readScheduled = (backend: Backend): number => readMark(backend, SCHEDULED_COMPACTION);
+/** Returns the revision of the last completed compaction, or NEVER_COMPACTED. */
 export const readFinished = (backend: Backend): number => readMark(backend, FINISHED_COMPACTION);
 
 function readMark(backend: Backend, key: string): number {

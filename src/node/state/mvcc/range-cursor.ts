@@ -12,6 +12,7 @@ import { responseKv } from "./range.ts";
 const FIRST_VALUES = 10;
 /** A part ends at any of these limits: keys visited, bytes read and values read. */
 const PART_KEYS = 10_000;
+/** A soft limit: a part takes no further key once its stored values have reached this size. */
 export const PART_BYTES: number = 1024 * 1024;
 const PART_VALUES = 1000;
 

@@ -25,6 +25,7 @@ const SORTED_CHILDREN_MAX = 20_000;
 
 /** Go's zero `time.Time`, which marks a node that never expires. */
 export const PERMANENT = "0001-01-01T00:00:00Z";
+/** The `CurrentVersion` field of a snapshot. The reader rejects any other value. */
 export const STORE_VERSION = 2;
 
 /** The contents of a snapshot. */

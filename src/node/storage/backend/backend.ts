@@ -122,6 +122,7 @@ export interface BackendView {
 }
 
 export interface BboltStream {
+  /** The total length of `chunks` in bytes. */
   readonly size: number;
   readonly chunks: AsyncIterable<Uint8Array>;
 }

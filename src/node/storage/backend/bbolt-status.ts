@@ -7,6 +7,7 @@ import { latestRevision } from "./restored-database.ts";
 export interface BboltStatus {
   /** CRC-32C over names, keys and values of all buckets. */
   readonly hash: number;
+  /** The latest revision, or 0 for a database without revisions. */
   readonly revision: number;
   /** The number of keys in all buckets. */
   readonly totalKey: number;

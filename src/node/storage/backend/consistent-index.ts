@@ -7,6 +7,7 @@ import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { Backend } from "./backend.ts";
 import { uint64Of } from "./revision-key.ts";
 
+/** The keys of the two items. Each value is a 64-bit big-endian integer. */
 export const CONSISTENT_INDEX = "consistent_index";
 export const TERM = "term";
 

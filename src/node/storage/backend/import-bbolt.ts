@@ -18,6 +18,7 @@ export interface ImportData {
   readonly to: string;
 }
 
+/** The caller throws `refused` as a RefusedError, and `failed` as an EnvironmentError. */
 export type ImportResult =
   | { readonly type: "done" }
   | { readonly type: "refused" | "failed"; readonly failure: SqliteFailure };

@@ -16,6 +16,7 @@ import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts
 
 export interface ViewData {
   readonly folder: string;
+  /** From `createBarrier`. The writer stores in it the generation to open. */
   readonly barrier: SharedArrayBuffer;
 }
 

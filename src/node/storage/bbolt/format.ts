@@ -7,6 +7,7 @@ export const PAGE_HEAD_BYTES = 16;
 export const ELEMENT_BYTES = 16;
 /** A bucket header has the root page and a sequence number. An inline bucket's page follows it. */
 export const BUCKET_HEAD_BYTES = 16;
+/** The size of the meta record after the page header, including its checksum. */
 export const META_BYTES = 64;
 
 export const PageFlag = { branch: 1, leaf: 2, meta: 4 } as const;
@@ -25,6 +26,7 @@ export const KEY_BYTES_MAX = 32_768;
 export const VALUE_BYTES_MAX = 0x7fff_fffe;
 
 export interface Meta {
+  /** In bytes. */
   readonly pageSize: number;
   /** The page of the bucket that holds all buckets. */
   readonly root: number;
@@ -34,6 +36,7 @@ export interface Meta {
   readonly txid: bigint;
 }
 
+/** Encodes a meta page that has no freelist. @param id 0 or 1. */
 export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta): Uint8Array {
   const page = new Uint8Array(pageSize);
   const view = viewOf(page);

@@ -19,7 +19,9 @@ export function object(fields: Fields): string {
     .join(",")}}`;
 }
 
+/** @param values Each must already be JSON. */
 export const list = (values: readonly string[]): string => `[${values.join(",")}]`;
+/** Returns a JSON string, including its quotes. */
 export const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
 
 /** Go's client embeds the header in its lease responses, so the header's fields come first in the same object. */

@@ -9,6 +9,7 @@ export interface ZoneQuery {
   /** The names of the SRV records, by the scheme of their members. */
   readonly names: Readonly<Record<"https" | "http", string>>;
   readonly resolver: Resolver;
+  /** The time limit for each query to a name server. */
   readonly timeoutMs: number;
 }
 

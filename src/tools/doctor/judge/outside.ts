@@ -18,8 +18,10 @@ export interface OutsideFacts {
   readonly addresses: readonly string[];
   readonly connection: ProbeResult;
   readonly health: Reply;
+  /** Undefined if `/about` gave no valid description. */
   readonly about: About | undefined;
   readonly metrics: Reply;
+  /** The error text if the gRPC call failed. */
   readonly grpcFailure: string | undefined;
   /** The responses on port 80 to an unknown ACME challenge and to `/health`. Only a public service is asked. */
   readonly challenge: Reply;

@@ -6,6 +6,7 @@ import type { Listing } from "./listing.ts";
 export interface ServiceFacts {
   readonly healthUrl: string;
   readonly state: "ok" | "failing" | "unknown";
+  /** The status and start of the health response, or the error text if a request failed. */
   readonly reason: string;
   /** The reason why the service refuses new tokens, if it does. */
   readonly fullness?: string | undefined;

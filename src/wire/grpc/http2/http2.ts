@@ -13,6 +13,7 @@ export const FrameType = {
   continuation: 9,
 } as const;
 
+/** A bit's meaning depends on the frame type: `ack` is for SETTINGS and PING, and `endStream` for DATA and HEADERS. */
 export const FrameFlag = {
   endStream: 0x1,
   ack: 0x1,
@@ -53,6 +54,7 @@ export const FRAME_HEAD_BYTES = 9;
 export const FRAME_BYTES_MAX = 16_384;
 /** The initial flow-control window of a connection and of each stream, in bytes. */
 export const INITIAL_WINDOW = 65_535;
+/** The largest flow-control window, in bytes (RFC 9113 §6.9.1). */
 export const WINDOW_MAX = 0x7fff_ffff;
 export const STREAM_ID_MAX = 0x7fff_ffff;
 /** The default size of the HPACK dynamic table. */
