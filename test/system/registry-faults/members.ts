@@ -106,7 +106,16 @@ function outcomeOf({ program }: Member, size: number): Promise<Outcome> {
     (): Outcome =>
       program.output.includes("cluster is full")
         ? { type: "full" }
-        : { type: "failed", at: performance.now(), message: program.tail() },
+        : { type: "failed", at: lastLoggedAt(program.output), message: program.tail() },
   );
   return Promise.race([joined, exited]);
+}
+
+/** The time of a log line, in the format of etcd 3.4 or of zap. */
+const LOG_TIME = /(?<=^|"ts":")\d{4}-\d\d-\d\d[ T][\d:.]+(?:Z|[+-]\d{4})?/gm;
+
+/** Returns a time of `performance.now()`. On a busy machine, this process notices an exit up to seconds later. */
+function lastLoggedAt(output: string): number {
+  const time = output.match(LOG_TIME)?.at(-1);
+  return time === undefined ? performance.now() : Date.parse(time) - performance.timeOrigin;
 }
