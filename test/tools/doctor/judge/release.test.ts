@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
@@ -54,5 +55,9 @@ test.for([
   ["3.7", etcd37, ["discovery_removed"]],
 ] as const)("doctor recognizes the release of a real etcd %s binary", async ([, found, codes], { skip }) => {
   const { etcd } = found.type === "found" ? found.value : skip(found.reason);
+  skip(
+    !readFileSync(etcd).includes("\ndep\t"),
+    "this etcd was built without Go modules, as Debian builds it",
+  );
   expect(codesOf(await findingsOf([etcd], TRAP))).toEqual(codes);
 });
