@@ -348,7 +348,7 @@ test("the page, the admin list and DNS show the members of the latest report", a
   expect(page).not.toContain("10.0.0.1:");
   const found = await discovery.find(key.token as Token);
   if (found.type !== "live") throw new Error("the token is gone");
-  expect(tokenSummary(found.cluster)).toMatchObject({
+  expect(tokenSummary(found.cluster, discovery.systemNow())).toMatchObject({
     registered: 2,
     size: 3,
     problem: "no member has reported the cluster's health",
