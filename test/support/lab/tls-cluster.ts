@@ -12,7 +12,7 @@ export interface TlsMember {
   readonly again: (flags: readonly string[]) => Promise<TlsMember>;
 }
 
-/** Starts members that serve http and https on one address. @param flags Each member's TLS flags. */
+/** Starts members that serve https. Our nodes also serve http on the same address. @param flags Each member's TLS flags. */
 export async function startTlsCluster(
   lab: Lab,
   commands: readonly (readonly string[])[],
@@ -23,12 +23,9 @@ export async function startTlsCluster(
   const start = (at: number, own: readonly string[]): TlsMember => {
     const [[command = "", ...first] = [], [port, peerPort] = [0, 0]] = [commands[at], ports[at]];
     const [clients, peers] = [`127.0.0.1:${port}`, `https://127.0.0.1:${peerPort}`];
-    const listen = [
-      "--listen-client-urls",
-      `https://${clients},http://${clients}`,
-      "--listen-peer-urls",
-      peers,
-    ];
+    // With both schemes on one address, etcd 3.4 sometimes exits with "RegisterService after Server.Serve".
+    const plain = first[0] === "node" ? `,http://${clients}` : "";
+    const listen = ["--listen-client-urls", `https://${clients}${plain}`, "--listen-peer-urls", peers];
     const told = ["--advertise-client-urls", `https://${clients}`, "--initial-advertise-peer-urls", peers];
     const name = ["--name", `m${at}`, "--data-dir", join(lab.dir, `m${at}`), "--initial-cluster", all];
     const program = lab.start(`m${at}`, command, [
