@@ -75,7 +75,8 @@ export default defineConfig({
       project("interop", ["test/interop/**/*.test.ts"], programs),
       project("interop-etcd-store", BOTH_STORES.interop, etcdStore),
 
-      project("system", ["test/system/**/*.test.ts"], programs),
+      // Some of these tests install quorate from scratch, or follow a cluster for minutes.
+      project("system", ["test/system/**/*.test.ts"], { ...programs, testTimeout: 900_000 }),
 
       project("conventions", ["test/conventions/*.test.ts"]),
     ],

@@ -8,6 +8,7 @@ import { expect, test } from "vitest";
 import { type Found, findProgram } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
+import { LONG_PATIENCE_MS } from "../support/lab/program.ts";
 import { freePort } from "../support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -35,7 +36,7 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
   const [lab, npm] = openLab(context, packable);
   const run = async (args: readonly string[], env = {}): Promise<void> => {
     const flags = ["--prefer-offline", "--no-audit", "--no-fund", "--fetch-retry-mintimeout=1000"];
-    const { code, output } = await lab.run(npm, [...args, ...flags], { env });
+    const { code, output } = await lab.run(npm, [...args, ...flags], { env, patienceMs: LONG_PATIENCE_MS });
     const [, offline] = OFFLINE.exec(output) ?? [];
     if (offline !== undefined) context.skip(`npm reaches no registry (${offline})`);
     if (code !== 0) throw new Error(`npm ${args.join(" ")} ended with ${code}\n${output}`);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
 import type { Found } from "./binaries.ts";
-import { type Exit, Program } from "./program.ts";
+import { type Exit, PATIENCE_MS, Program } from "./program.ts";
 
 /** The limit on a program's name within the name of its output file. A name can be a whole command line. */
 const FILE_NAME_LENGTH = 80;
@@ -20,6 +20,8 @@ export const HERE: Place = { wrap: (command, args) => [command, args] };
 export interface StartOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly place?: Place | undefined;
+  /** How long to wait for the program's output or exit. The default is PATIENCE_MS. */
+  readonly patienceMs?: number;
 }
 
 export interface Finished extends Exit {
@@ -36,7 +38,11 @@ export class Lab {
   /** Starts a program that is stopped, at the latest, when the test ends. */
   start(name: string, command: string, args: readonly string[], options: StartOptions = {}): Program {
     const [file, argv] = options.place === undefined ? [command, args] : options.place.wrap(command, args);
-    const program = new Program(name, file, argv, { ...process.env, ...options.env }, this.dir);
+    const program = new Program(name, file, argv, {
+      env: { ...process.env, ...options.env },
+      cwd: this.dir,
+      patienceMs: options.patienceMs ?? PATIENCE_MS,
+    });
     this.#programs.push(program);
     return program;
   }

@@ -8,11 +8,20 @@ export interface Exit {
 
 /** The time limit for expected output or an exit. It is generous because CI has two slow cores. */
 export const PATIENCE_MS = 120_000;
+/** The limit for a program that downloads, builds or computes. Its half a minute grows to several on a busy machine. */
+export const LONG_PATIENCE_MS = 600_000;
 /** The time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 10_000;
 /** The number of output lines in a failure message. */
 const TAIL_LINES = 30;
 const TAIL_COLUMNS = 400;
+
+interface ProgramOptions {
+  readonly env: NodeJS.ProcessEnv;
+  readonly cwd: string;
+  /** The time limit of `says` and `ends`. */
+  readonly patienceMs: number;
+}
 
 export class Program {
   readonly name: string;
@@ -20,11 +29,18 @@ export class Program {
   /** Standard output and error, in the order of writing. */
   output = "";
   readonly #child: ChildProcess;
+  readonly #patienceMs: number;
   readonly #waiting = new Set<() => void>();
   #exit: Exit | undefined;
 
-  constructor(name: string, command: string, args: readonly string[], env: NodeJS.ProcessEnv, cwd: string) {
+  constructor(
+    name: string,
+    command: string,
+    args: readonly string[],
+    { env, cwd, patienceMs }: ProgramOptions,
+  ) {
     this.name = name;
+    this.#patienceMs = patienceMs;
     // Two pipes could be read in any order, and Node cannot give a child one pipe for both outputs.
     const merged = ["-c", 'exec "$@" 2>&1', "sh", command, ...args];
     this.#child = spawn("/bin/sh", merged, { cwd, env, stdio: ["ignore", "pipe", "ignore"] });
@@ -68,16 +84,16 @@ export class Program {
 
   /**
    * Waits until the output matches `pattern`. @param from The offset at which to start (see `mark`).
-   * @throws Error if the program exits or PATIENCE_MS passes first.
+   * @throws Error if the program exits or its time limit passes first.
    */
   async says(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
-    const deadline = AbortSignal.timeout(PATIENCE_MS);
+    const deadline = AbortSignal.timeout(this.#patienceMs);
     for (;;) {
       const found = pattern.exec(this.output.slice(from));
       if (found !== null) return found;
       if (this.#exit !== undefined) throw new Error(`${this.name} ended without ${pattern}\n${this.tail()}`);
       if (deadline.aborted)
-        throw new Error(`${this.name} did not say ${pattern} in ${PATIENCE_MS} ms\n${this.tail()}`);
+        throw new Error(`${this.name} did not say ${pattern} in ${this.#patienceMs} ms\n${this.tail()}`);
       await this.#change(deadline);
     }
   }
@@ -92,11 +108,12 @@ export class Program {
     return this.output.length;
   }
 
-  /** Waits for the end. @throws Error when PATIENCE_MS pass without it. */
+  /** Waits for the end. @throws Error if the time limit passes first. */
   async ends(): Promise<Exit> {
-    const deadline = AbortSignal.timeout(PATIENCE_MS);
+    const deadline = AbortSignal.timeout(this.#patienceMs);
     while (this.#exit === undefined) {
-      if (deadline.aborted) throw new Error(`${this.name} did not end in ${PATIENCE_MS} ms\n${this.tail()}`);
+      if (deadline.aborted)
+        throw new Error(`${this.name} did not end in ${this.#patienceMs} ms\n${this.tail()}`);
       await this.#change(deadline);
     }
     return this.#exit;

@@ -7,6 +7,7 @@ import { STEADY } from "#test/support/lab/cluster.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { DEPLOY, deployed, MEMBERS, startMembers } from "./files.ts";
 
@@ -101,7 +102,8 @@ test("the alerts fire in their test cases, and match the list in docs/reference/
   const [lab, promtool] = openLab(context, findProgram("promtool"));
   const rules = deployed(lab, "prometheus/alerts.yml");
   const cases = deployed(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });
-  expect(await lab.ok(promtool, ["test", "rules", cases])).toContain("SUCCESS");
+  const report = await lab.ok(promtool, ["test", "rules", cases], { patienceMs: LONG_PATIENCE_MS });
+  expect(report).toContain("SUCCESS");
 
   const text = readFileSync(rules, "utf8");
   const guide = readFileSync(join(DEPLOY, "../docs/reference/metrics.md"), "utf8");

@@ -9,6 +9,7 @@ import { expect, test } from "vitest";
 import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Print } from "#test/support/lab/print.ts";
+import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -46,7 +47,7 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
 
   // The pipe acts as the keyboard, and never reaches its end.
   const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
-  const service = lab.start("npm start", "sh", ["-c", terminal], { env });
+  const service = lab.start("npm start", "sh", ["-c", terminal], { env, patienceMs: LONG_PATIENCE_MS });
   await service.says(/curl '.*'/);
   expectOutput(
     stripVTControlCharacters(service.output).replaceAll("\r", ""),

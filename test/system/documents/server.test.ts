@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, findProgram } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { bootServer, servers } from "#test/support/lab/server.ts";
 import { shared } from "#test/support/lab/shared.ts";
 import { Shell } from "#test/support/lab/shell.ts";
@@ -18,11 +19,8 @@ const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound"
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 const packages = shared(async (release) => {
-  await release.ok(process.execPath, [
-    join(ROOT, "scripts/package.ts"),
-    "--compression=0",
-    "--output=packages",
-  ]);
+  const args = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
+  await release.ok(process.execPath, args, { patienceMs: LONG_PATIENCE_MS });
   return join(release.dir, "packages");
 });
 

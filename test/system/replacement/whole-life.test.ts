@@ -5,9 +5,7 @@ import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { describeLife, liveWholeLife } from "./whole-life.ts";
 
-test("a mixed cluster outlives its founders, grows, shrinks and is recovered twice, with its URL, its DNS name and every write that no recovery gave up", {
-  timeout: 900_000,
-}, async (context) => {
+test("a mixed cluster outlives its founders, grows, shrinks and is recovered twice, with its URL, its DNS name and every write that no recovery gave up", async (context) => {
   const [lab, [[old, etcd], [[node, weed]]]] = openLab(
     context,
     both(both(etcd34, etcd35), both(both(quorateNode, seaweedfs), fleetsNeed)),
