@@ -6,9 +6,9 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** The time limit for expected output or an exit. It is generous because CI has two slow cores. */
+/** The default time limit for expected output or an exit. It is generous because CI has two slow cores. */
 export const PATIENCE_MS = 120_000;
-/** The limit for a program that downloads, builds or computes. Its half a minute grows to several on a busy machine. */
+/** The time limit for a program that downloads, builds or computes. Such work can take minutes on a busy machine. */
 export const LONG_PATIENCE_MS = 600_000;
 /** The time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 10_000;
