@@ -37,8 +37,10 @@ export class Compaction {
   #deletedCount = 0;
   /** The key at which the index scan resumes, or undefined once the scan is complete. */
   #next: string | undefined;
-  /** Revisions that have left the index but are still in the backend. They are deleted last to first. */
+  /** Revisions that have left the index but are still in the backend, with one list for each key. */
   readonly #dropped: DroppedRevisions[] = [];
+  /** The position of the next revision to delete, in the last list of `#dropped`. */
+  #position = 0;
 
   /** @param finished The revision of the last completed compaction. */
   constructor(store: KeyStore, finished: number) {
@@ -85,16 +87,18 @@ export class Compaction {
     return true;
   }
 
+  /**
+   * Deletes each key's revisions from the oldest on. A restart, a snapshot and a hash all take a key's newest stored
+   * revision for its state, so a tombstone must outlive the values that it hides.
+   */
   #deleteSome(deletesMax: number): void {
     const some: RevisionId[] = [];
     for (let list = this.#dropped.at(-1); list !== undefined; list = this.#dropped.at(-1)) {
-      while (list.length > 0 && some.length < deletesMax) {
-        list.pop();
-        const sub = subOf(list.pop() ?? 0);
-        some.push({ main: list.pop() ?? 0, sub });
-      }
-      if (list.length > 0) break;
+      for (; this.#position < list.length && some.length < deletesMax; this.#position += 3)
+        some.push({ main: list[this.#position] ?? 0, sub: subOf(list[this.#position + 1] ?? 0) });
+      if (this.#position < list.length) break;
       this.#dropped.pop();
+      this.#position = 0;
     }
     this.#store.backend.deleteRevisions(some);
     this.#deletedCount += some.length;

@@ -30,7 +30,7 @@ export interface View {
 /** The value of `View.changes` for a whole revision. */
 export const ALL_CHANGES = 2 ** 30 - 1;
 
-/** A flat list of triples: main, packedSub, bytes. */
+/** Revisions of one key, oldest first, as a flat list of triples: main, packedSub, bytes. */
 export type DroppedRevisions = number[];
 
 /** The chunk of a history that is not in an index yet. */

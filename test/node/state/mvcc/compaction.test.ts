@@ -144,3 +144,19 @@ test("a compaction slice removes at most 1000 revisions", () => {
   expect(before).toBe(1);
   expect(most).toBe(1000);
 });
+
+test("a deleted key stays deleted, and HashKV stays the same, wherever a restart interrupts the compaction", async () => {
+  const hashes = new Set<number>();
+  for (let slices = 0, isMore = true; isMore; slices += 1) {
+    const backend = new MemoryBackend();
+    const space = filled(backend);
+    space.compact(7);
+    for (let at = 0; at < slices; at += 1) isMore = space.compactSlice(1);
+    hashes.add(await backend.takeView().hashKv(7, 7));
+    const restarted = open(backend);
+    expect(restarted.range(rangeOf("a")).kvs, `after ${slices} slices`).toEqual([]);
+    finish(restarted);
+    expect(storedIn(backend)).toBe("7");
+  }
+  expect(hashes.size).toBe(1);
+});
