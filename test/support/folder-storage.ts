@@ -1,0 +1,178 @@
+/**
+ * A folder as the storage of `crashAtEveryStep`. Every file operation and SQLite transaction of this thread that
+ * changes the folder is a step. A copy has what a killed process leaves behind, which includes unsynced writes.
+ */
+import { createHook } from "node:async_hooks";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { dirname, join, relative } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import Database from "better-sqlite3";
+import type { Storage } from "./crash-at-every-step.ts";
+import { temporaryFolder } from "./temporary-folder.ts";
+
+interface FileImage {
+  /** May be shorter than `size` if the rest is zeros. */
+  readonly bytes: Buffer;
+  readonly size: number;
+  readonly mode: number;
+}
+
+/** The files and folders by their relative path. */
+type FolderImage = ReadonlyMap<string, FileImage | "folder">;
+
+/** A copy is the path of a new folder. */
+export function folderStorage(folder: string): Storage<string> {
+  let isReading = false;
+  let last: FolderImage = new Map();
+  const read = (): FolderImage => {
+    isReading = true;
+    try {
+      return readSettled(folder);
+    } finally {
+      isReading = false;
+    }
+  };
+  return {
+    freeze() {
+      const image = read();
+      last = image;
+      return () => writeCopy(image);
+    },
+    watch: (onChange) =>
+      watchOperations(() => {
+        if (isReading) return;
+        const changes = describeChanges(last, read());
+        if (changes.length > 0) onChange(changes.join(", "));
+      }),
+    discard: (copy) => fs.rmSync(copy, { recursive: true, force: true }),
+  };
+}
+
+const SYNC_WRITES = [
+  "appendFileSync",
+  "copyFileSync",
+  "ftruncateSync",
+  "linkSync",
+  "mkdirSync",
+  "mkdtempSync",
+  "openSync",
+  "renameSync",
+  "rmdirSync",
+  "rmSync",
+  "truncateSync",
+  "unlinkSync",
+  "writeFileSync",
+  "writeSync",
+  "writevSync",
+];
+
+/** Calls `after` when an operation may have changed a file, and before its caller goes on. @returns a function that ends this. */
+function watchOperations(after: () => void): () => void {
+  // A hook also sees the functions that a module has passed to `promisify` long before the test.
+  const requests = new Set<number>();
+  const hook = createHook({
+    init(id, type) {
+      if (type.startsWith("FSREQ")) requests.add(id);
+    },
+    before(id) {
+      if (requests.delete(id)) after();
+    },
+  });
+  const afterTransaction = (caller: Database.Database | Database.Statement): void => {
+    const database = "database" in caller ? caller.database : caller;
+    if (!database.inTransaction) after();
+  };
+  const probe = new Database(":memory:");
+  const statements: object = Object.getPrototypeOf(probe.prepare("SELECT 1"));
+  probe.close();
+  const restorers = [
+    ...SYNC_WRITES.map((name) => follow(fs, name, after)),
+    ...["exec", "pragma", "close"].map((name) => follow(Database.prototype, name, afterTransaction)),
+    follow(statements, "run", afterTransaction),
+  ];
+  syncBuiltinESMExports();
+  hook.enable();
+  return () => {
+    hook.disable();
+    for (const restore of restorers) restore();
+    syncBuiltinESMExports();
+  };
+}
+
+/** Makes a method call `after` with its receiver whenever it returns. @returns a function that restores the method. */
+function follow(owner: object, name: string, after: (receiver: never) => void): () => void {
+  const original: (...args: unknown[]) => unknown = Reflect.get(owner, name);
+  Reflect.set(owner, name, function followed(this: never, ...args: unknown[]) {
+    const result = original.apply(this, args);
+    after(this);
+    return result;
+  });
+  return () => Reflect.set(owner, name, original);
+}
+
+function describeChanges(before: FolderImage, now: FolderImage): string[] {
+  const removed = [...before.keys()].filter((path) => !now.has(path));
+  const written = [...now.keys()].filter((path) => !isDeepStrictEqual(before.get(path), now.get(path)));
+  return [
+    ...removed.map((path) => `removed ${path}`),
+    ...written.map((path) => `${before.has(path) ? "changed" : "created"} ${path}`),
+  ];
+}
+
+/** Another thread may be writing. If two readings agree, the folder was really in that state at one moment. */
+function readSettled(folder: string): FolderImage {
+  for (let before: FolderImage | undefined; ; ) {
+    try {
+      const now = readFolder(folder);
+      if (before !== undefined && describeChanges(before, now).length === 0) return now;
+      before = now;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT" || !fs.existsSync(folder)) throw error;
+    }
+  }
+}
+
+function readFolder(folder: string): FolderImage {
+  const image = new Map<string, FileImage | "folder">();
+  for (const entry of fs.readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (entry.isDirectory()) image.set(relative(folder, path), "folder");
+    // SQLite rebuilds its shared memory after a crash, and even a reader changes it.
+    else if (entry.isFile() && !entry.name.endsWith("-shm"))
+      image.set(relative(folder, path), readFile(path));
+  }
+  return image;
+}
+
+const ZEROS = Buffer.alloc(128 * 1024);
+
+/** A segment of the Raft log is a sparse file of 64 MB, so reading stops where its hole begins. */
+function readFile(path: string): FileImage {
+  const file = fs.openSync(path, "r");
+  try {
+    const { size, mode, blocks } = fs.fstatSync(file);
+    const pieces: Buffer[] = [];
+    for (let offset = 0; offset < size; offset += ZEROS.length) {
+      const buffer = Buffer.allocUnsafe(Math.min(ZEROS.length, size - offset));
+      const piece = buffer.subarray(0, fs.readSync(file, buffer, { position: offset }));
+      if (offset >= blocks * 512 && piece.equals(ZEROS)) break;
+      pieces.push(piece);
+    }
+    return { bytes: Buffer.concat(pieces), size, mode };
+  } finally {
+    fs.closeSync(file);
+  }
+}
+
+function writeCopy(image: FolderImage): string {
+  const copy = temporaryFolder();
+  for (const [name, file] of image) {
+    const path = join(copy, name);
+    fs.mkdirSync(file === "folder" ? path : dirname(path), { recursive: true });
+    if (file === "folder") continue;
+    fs.writeFileSync(path, file.bytes, { mode: file.mode });
+    if (file.size > file.bytes.length) fs.truncateSync(path, file.size);
+  }
+  return copy;
+}
