@@ -11,7 +11,7 @@ test("nothing is left to do: finish it, or file an issue", () => {
 });
 
 test("names are exported: no default exports, but for tools that want one", () => {
-  const exempt = ["vitest.config.ts"];
+  const exempt = ["vitest.config.ts", "scripts/mutate/vitest.config.ts"];
   expect(
     linesMatching(
       code.filter((file) => !exempt.includes(file)),
