@@ -26,7 +26,13 @@ const FLAGS = {
 
 /** Tests that exercise a folder from outside, in addition to the folder of the same name in test/. */
 const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
-  "src/raft": ["test/sim/sim.test.ts"],
+  "src/discovery/rules": [
+    "test/discovery/http/{cluster-health,custom-keys,idempotency,signed,signed-only,status,token}.test.ts",
+    "test/discovery/service/{create-once,expiry,service,storage-limit}.test.ts",
+  ],
+  "src/discovery/access": ["test/discovery/http/{client-limit,long-poll,new}.test.ts"],
+  "src/discovery/service": ["test/discovery/http/{idempotency,long-poll,signed,status,token}.test.ts"],
+  "src/wire/signed": ["test/discovery/http/{cluster-health,signed}.test.ts"],
 };
 
 await runMain("mutate", (argv) => {
