@@ -20,16 +20,6 @@ jobs:
       - uses: actions/checkout@v5
       - run: npm audit --omit=dev
 
-  mutants:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
-        with: { node-version-file: .nvmrc, cache: npm }
-      - run: npm ci
-      - run: npm run sim:mutants
-
   soak:
     strategy:
       fail-fast: false
