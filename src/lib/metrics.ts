@@ -2,7 +2,14 @@
  * Declares Prometheus metrics. A "computed" metric is read at each scrape, so that hot paths only update plain numbers.
  */
 
-import { Counter, Gauge, Histogram, type Metric, type MetricValueWithName, type Registry } from "prom-client";
+import {
+  Counter,
+  Gauge,
+  Histogram,
+  type Metric,
+  type MetricValueWithName,
+  type Registry,
+} from "@prometheus-io/client";
 import { Lane } from "./limits/scheduler.ts";
 import type { PlainHistogram } from "./plain-histogram.ts";
 
@@ -37,16 +44,21 @@ export class Metrics {
     this.#prefix = prefix;
   }
 
-  counter(name: string, help: string, labelNames: readonly string[] = []): Counter {
+  counter(name: string, help: string, labelNames: readonly string[] = []): Counter<string> {
     return new Counter(this.#options(name, help, labelNames));
   }
 
-  gauge(name: string, help: string, labelNames: readonly string[] = []): Gauge {
+  gauge(name: string, help: string, labelNames: readonly string[] = []): Gauge<string> {
     return new Gauge(this.#options(name, help, labelNames));
   }
 
-  /** @param buckets Upper bounds. The default is prom-client's, from 5 ms to 10 s. */
-  histogram(name: string, help: string, labelNames: readonly string[], buckets?: number[]): Histogram {
+  /** @param buckets Upper bounds. The default is the library's, from 5 ms to 10 s. */
+  histogram(
+    name: string,
+    help: string,
+    labelNames: readonly string[],
+    buckets?: number[],
+  ): Histogram<string> {
     return new Histogram({ ...this.#options(name, help, labelNames), ...(buckets && { buckets }) });
   }
 
@@ -64,7 +76,7 @@ export class Metrics {
     );
   }
 
-  /** Registers a metric with its own `get`. prom-client's classes would have to be emptied and refilled at each scrape. */
+  /** Registers a metric with its own `get`. The library's classes would have to be emptied and refilled at each scrape. */
   #computed(name: string, help: string, type: string, values: () => Value[] | Promise<Value[]>): void {
     const head = { name: this.#prefix + name, help, type, aggregator: "sum" };
     const get = async (): Promise<object> => {

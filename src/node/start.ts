@@ -3,7 +3,7 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
-import { Registry as MetricRegistry } from "prom-client";
+import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { Metrics } from "#lib/metrics.ts";

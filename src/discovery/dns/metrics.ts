@@ -1,6 +1,6 @@
 /** The Prometheus metrics of the DNS server. Each scrape reads them from its statistics. */
 
-import { Registry as MetricRegistry } from "prom-client";
+import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics } from "#lib/metrics.ts";
 import type { DnsServer } from "./server.ts";
 

@@ -1,6 +1,6 @@
 /** Opens the registry that `--store` names. Only `--store etcd` loads the etcd client. */
 import { join } from "node:path";
-import type { Registry as MetricRegistry } from "prom-client";
+import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { storeLocation } from "../config/store-flags.ts";

@@ -3,7 +3,7 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { type Counter, Registry as MetricRegistry } from "prom-client";
+import { type Counter, Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics, type Sample } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
@@ -111,7 +111,10 @@ export class ServiceMetrics {
     this.#registrations.inc({ role, repeated: String(!created) });
   }
 
-  #endpoint(name: EndpointLabel): { requests: Counter; duration: { observe(seconds: number): void } } {
+  #endpoint(name: EndpointLabel): {
+    requests: Counter<string>;
+    duration: { observe(seconds: number): void };
+  } {
     const help = `Number of requests for /${name}`;
     const requests = this.#metrics.counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
     return { requests, duration: this.#latency.labels(name) };

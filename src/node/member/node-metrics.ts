@@ -3,7 +3,7 @@
  * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
  */
 
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { FEATURE_GATES, FEATURES, type Features } from "../config/feature-gates.ts";

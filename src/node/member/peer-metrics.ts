@@ -3,7 +3,7 @@
  * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import { Metrics, type Sample } from "#lib/metrics.ts";
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
 import { NONE, type NodeId } from "#raft/message.ts";

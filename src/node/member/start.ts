@@ -1,7 +1,7 @@
 /** Starts and stops a member: its data directory, engine, services and background tasks, in that order. */
 import { randomInt } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import { headerVersion, versionRange } from "../membership/presented-version.ts";

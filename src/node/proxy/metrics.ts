@@ -1,6 +1,6 @@
 /** The proxy's metrics, with etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
 
-import { exponentialBuckets, Registry } from "prom-client";
+import { exponentialBuckets, Registry } from "@prometheus-io/client";
 import { Metrics } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 

@@ -1,4 +1,4 @@
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
 import { registerPeerMetrics } from "#node/member/peer-metrics.ts";
 import { PeerStats } from "#node/peer/stats.ts";

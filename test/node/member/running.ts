@@ -4,7 +4,7 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import type { NodeConfig } from "#node/config/node-config.ts";
 import { readNodeConfig } from "#node/config/read-node-config.ts";

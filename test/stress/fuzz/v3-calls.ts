@@ -4,7 +4,7 @@
  */
 
 import { deepStrictEqual } from "node:assert";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api } from "#node/api/v3/api.ts";

@@ -1,7 +1,8 @@
 /** A registry in an etcd cluster, shared by any number of front ends. See docs/internals/registry.md. */
+
+import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
-import type { Registry as MetricRegistry } from "prom-client";
 import {
   type Cluster,
   isSealed,

@@ -1,6 +1,6 @@
 /** The Prometheus metrics of a front end's use of its etcd cluster. */
 
-import { exponentialBuckets, Registry as MetricRegistry } from "prom-client";
+import { exponentialBuckets, Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics } from "#lib/metrics.ts";
 
 export class StoreMetrics {

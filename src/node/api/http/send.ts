@@ -1,6 +1,6 @@
 /** Sends responses with the framing and the implicit headers of Go's server. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";

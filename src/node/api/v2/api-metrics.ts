@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import { Metrics, type Sample } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
@@ -27,7 +27,7 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   registerStoreMetrics(registry, node);
   registerFiles(metrics);
 
-  // These two change with every request, so they avoid prom-client's lookup of labels.
+  // These two change with every request, so they avoid the library's lookup of labels.
   const received = new Map<string, number>();
   const durations = new Map<string, PlainHistogram>();
   metrics.computedCounter(

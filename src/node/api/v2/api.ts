@@ -4,8 +4,8 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
-import type { Registry } from "prom-client";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";

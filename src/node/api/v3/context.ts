@@ -1,5 +1,5 @@
 /** The settings and parts that the v3 services share. `createV3Api` creates them once. */
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import type { V3Config } from "#node/config/v3-config.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";

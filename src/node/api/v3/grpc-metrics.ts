@@ -4,7 +4,7 @@
  * `interceptor.go`.
  */
 
-import type { Histogram, Registry } from "prom-client";
+import type { Histogram, Registry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Metrics, type Sample } from "#lib/metrics.ts";

@@ -1,6 +1,6 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
-import { exponentialBuckets, type Histogram } from "prom-client";
+import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
 import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { storageVersion } from "#node/membership/presented-version.ts";

@@ -3,7 +3,7 @@
  * presents a version that has them. Source: etcd 3.7 `server/etcdserver/{,txn/,api/v3rpc/}metrics.go`.
  */
 
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";

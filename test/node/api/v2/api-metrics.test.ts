@@ -1,5 +1,5 @@
 /** `/metrics`: names, labels and numbers that dashboards for etcd read. */
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
 import { createNodeMetrics } from "#node/member/node-metrics.ts";
 import { stopClock } from "#test/support/stop-clock.ts";

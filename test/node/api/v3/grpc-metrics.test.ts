@@ -1,5 +1,5 @@
 /** The metrics of calls and client versions. */
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { createGrpcMetrics } from "#node/api/v3/grpc-metrics.ts";

@@ -1,7 +1,7 @@
 /** The API over a cluster of one member in memory, on a real port. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";

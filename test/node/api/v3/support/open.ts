@@ -1,6 +1,6 @@
 /** The v3 API over a cluster of one member in memory, called without a transport. */
 
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";

@@ -1,7 +1,7 @@
 /** The v3 API over a cluster of one member, in memory, on a real port. */
 
 import { type AddressInfo, createServer } from "node:net";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import { GRPC_OVERHEAD_BYTES, type V3ApiOptions } from "#node/api/v3/context.ts";
