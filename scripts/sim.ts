@@ -1,8 +1,10 @@
 /**
  * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, replacements, a hostile service and recoveries (test/sim).
- * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
+ * `--minutes N` runs each simulator for a time, on new seeds. `--seed N --trace` replays one seed.
+ * A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
@@ -62,7 +64,13 @@ const FLAGS = {
   },
   Seeds: {
     seeds: integer("How many seeds to run", 2000, 1, 100_000_000),
-    from: integer("The first of them", 1, 0, Number.MAX_SAFE_INTEGER),
+    minutes: integer("Run each simulator for this long, instead of for --seeds", 0, 0, 100_000),
+    from: integer(
+      "The first seed; -1 is 1, or a random seed with --minutes",
+      -1,
+      -1,
+      Number.MAX_SAFE_INTEGER,
+    ),
     failures: integer("Stop after this many failures", 5, 1, 1_000_000),
   },
   "One seed": {
@@ -104,14 +112,17 @@ async function main(argv: readonly string[]): Promise<number> {
       throw new UsageError(`--seed is of one kind: set --of to one of ${KINDS.join(", ")}`);
     return replay(kind, values);
   }
+  const defaultFrom = values.minutes > 0 ? randomInt(2 ** 31) : 1;
+  const from = values.from === -1 ? defaultFrom : values.from;
   const failed: boolean[] = [];
-  for (const kind of kinds) failed.push(await runSeeds(kind, values));
+  for (const kind of kinds) failed.push(await runSeeds(kind, { ...values, from }));
   return failed.some(Boolean) ? 1 : 0;
 }
 
 interface SimOptions {
   readonly seed: number;
   readonly seeds: number;
+  readonly minutes: number;
   readonly from: number;
   readonly trace: boolean;
   readonly lines: number;
@@ -129,11 +140,15 @@ async function replay(kind: Kind, { seed, trace, lines }: SimOptions): Promise<n
 }
 
 /** @returns whether any seed failed. */
-async function runSeeds(kind: Kind, { seeds, from, lines, failures }: SimOptions): Promise<boolean> {
+async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: SimOptions): Promise<boolean> {
   const { run, states, faults } = SIMULATORS[kind];
   const report = new Report(states, faults);
+  // A run that hangs or is killed prints no summary, so the first seed comes first.
+  print(`${kind}: starting at seed ${from}`);
   const start = performance.now();
-  for (let next = from; next < from + seeds && report.failed < failures; next++) {
+  const isDue = (seed: number): boolean =>
+    minutes > 0 ? performance.now() - start < minutes * 60_000 : seed < from + seeds;
+  for (let next = from; isDue(next) && report.failed < failures; next++) {
     const outcome = await run(next);
     report.add(outcome);
     // Runs are deterministic, so repeat this one with tracing enabled.

@@ -20,6 +20,29 @@ jobs:
       - uses: actions/checkout@v5
       - run: npm audit --omit=dev
 
+  # Fixed seeds keep the other workflows steady, but only new ones find anything. Each job prints the seed that replays it.
+  new-seeds:
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          # Without --of, this runs every simulator in turn, each for that long.
+          - npm run sim -- --minutes 10
+          - npm run fuzz -- --minutes 30
+          - npm test
+          - npm run test:stress
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - uses: actions/setup-node@v5
+        with: { node-version-file: .nvmrc, cache: npm }
+      - run: npm ci
+      # The simulators and fuzzers draw their own seeds, and the tests read this one.
+      - run: echo "TEST_SEED=$((SRANDOM % 1000000000))" | tee -a "$GITHUB_ENV"
+      - run: ${{ matrix.command }}
+
   soak:
     strategy:
       fail-fast: false
