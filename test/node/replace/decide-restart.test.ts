@@ -4,6 +4,7 @@ import type { TokenState } from "#node/replace/founding.ts";
 import { observe } from "#node/replace/liveness.ts";
 import { decideMove } from "#node/replace/restart/decide-move.ts";
 import { decideRestart, type Returner, refuseIfUnused } from "#node/replace/restart/decide-restart.ts";
+import { Restart } from "#node/replace/restart/restart.ts";
 
 const member = (id: number, url = `http://m${id}:2380`): Member => ({
   id: BigInt(id),
@@ -67,6 +68,36 @@ test.for<
   const isAdvised = JSON.stringify(decisions[0]).includes("set --rejoin");
   expect(isAdvised).toBe(expected[0] !== expected[1]);
 });
+
+test.for([
+  ["only answers at the old address, which may be another member's now", [], "start"],
+  ["serves its own metrics, although no other member's counters show it", [3n], "refuse"],
+] as const)(
+  "a moved disk that a lagging peer does not list, and whose member %s",
+  async ([, serving, expected]) => {
+    const traffic = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map() };
+    const survey = { ...seen(MEMBERS, [1n, 3n]), traffic: new Map(serving.map((id) => [id, traffic])) };
+    const self = {
+      ...member(3, "new"),
+      size: 3,
+      replaceAfterMs: 1000,
+      data: OWN,
+      clusterId: 7n,
+      rejoin: false,
+    };
+    const restart = new Restart(self, {
+      cluster: {
+        survey: () => Promise.resolve(survey),
+        hasLeft: () => Promise.resolve(false),
+        tryLock: () => Promise.resolve(undefined),
+      },
+      glance: () => Promise.resolve(MEMBERS.slice(0, 2)),
+      isServing: () => Promise.resolve(serving.length > 0),
+      clock: { now: () => 0, sleep: () => Promise.resolve() },
+    });
+    expect((await restart.decide(true)).type).toBe(expected);
+  },
+);
 
 test("data that a signed token did not found is refused only while other machines could found a cluster", () => {
   const state = (...registrations: Member[]) =>

@@ -65,6 +65,7 @@ async function boot(
       clock: { now: () => time.now, sleep: (ms) => time.sleep(ms) },
     },
   );
+  world.note(`${url}: boots with the ${kind} disk of member ${member.id}, which is ${member.state}`);
   let decision: RestartDecision;
   try {
     decision = await restart.decide();
@@ -72,6 +73,7 @@ async function boot(
     if (error instanceof Crash) return;
     throw error;
   }
+  world.note(`${url}: decides to ${decision.type}`);
   const isUndisturbed = !process.exit() && !hasFailed && time.now - sinceMs < UNDISTURBED_MS;
   const [isListed, isSteady] = [cluster.members.includes(member), member.changedAt < sinceMs];
   const isOurs = !isForeign && kind !== "damaged";

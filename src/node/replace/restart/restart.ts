@@ -83,9 +83,12 @@ export class Restart {
       const startMs = clock.now();
       const survey = await cluster.survey().catch(expected);
       if (survey !== false) {
-        // Another member may have been given the old address, so an answer from there is no sign of a copy.
+        // Another member may have been given the old address, so an answer from there is no sign of a copy. Metrics are,
+        // because they name their member. They may be the only sign if the original leads and nobody else serves counters.
         const answering = new Set(
-          [...survey.answering].filter((id) => data.type !== "member" || id !== data.nodeId),
+          [...survey.answering].filter(
+            (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
+          ),
         );
         return observe(previous, { ...survey, answering, startMs, endMs: clock.now() });
       }
