@@ -10,7 +10,7 @@ export interface Roster {
   /** Names an alarm that blocks writes, and the way out. */
   readonly alarm?: string | undefined;
   readonly leaderId: bigint;
-  /** The voters that answered this machine, and that have a leader. */
+  /** The members that answered this machine. A voter must also have a leader. */
   readonly healthy: ReadonlySet<bigint>;
 }
 
@@ -37,6 +37,9 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   const [successor] = healthy;
   if (successor === undefined || healthy.length <= others.length / 2)
     return { type: "refuse", reason: whyNeeded(member, others, healthy) };
+  // A paused machine may still deliver the promotion of a learner that has died since, and that would raise the quorum.
+  const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
+  if (isLearnerLost && healthy.length <= (others.length + 1) / 2) return { type: "remove", member: learner };
   if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
   return { type: "remove", member };
 }

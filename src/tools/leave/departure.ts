@@ -95,7 +95,9 @@ export class Departure {
     if ("reason" in decision) throw new EnvironmentError("unavailable", decision.reason);
     // Joining machines restore the number of voters in the record.
     const record = "size" in goal ? seen.record && { ...seen.record, voters: 0 } : seen.record;
-    if (decision.type === "remove") await this.#cluster.markLeft(decision.member.id);
+    // A learner that is only in the way has not left on purpose, so its machine may join again.
+    const isChosen = decision.type === "remove" && ("size" in goal || decision.member.id === goal.id);
+    if (isChosen) await this.#cluster.markLeft(decision.member.id);
     await lock.write(record?.step === "done" && record.voters === 0 ? undefined : record);
     if (decision.type === "done") return true;
     const { type, member } = decision;
@@ -109,7 +111,7 @@ export class Departure {
     this.#events.removed(member);
     if (record?.step === "promote" && sharesUrl(member, record))
       await lock.write(record.voters > 0 ? { ...record, step: "done" } : undefined);
-    return "id" in goal;
+    return "id" in goal && isChosen;
   }
 
   #decide(goal: Goal, seen: Roster): LeaveDecision {

@@ -11,6 +11,7 @@ import type { JoinLock } from "#node/replace/survey.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import type { Roster } from "./decide-leave.ts";
 import type { ShrinkingCluster } from "./departure.ts";
@@ -95,10 +96,17 @@ export class LeaderCluster implements ShrinkingCluster {
   async #healthy(): Promise<ReadonlySet<bigint>> {
     const healthy = new Set<bigint>();
     const check = async (member: Member): Promise<void> => {
-      this.#drop(await this.#prove(member));
+      try {
+        this.#drop(await this.#prove(member));
+      } catch (error) {
+        // A learner serves no watch, so its rejection is the sign that it runs.
+        const isRejected =
+          error instanceof Error && messageOf(error.cause) === RPC_ERRORS.learnerUnsupported.message;
+        if (!member.isLearner || !isRejected) return;
+      }
       healthy.add(member.id);
     };
-    await Promise.allSettled(votersOf({ members: this.#members }).map(check));
+    await Promise.all(this.#members.map(check));
     this.#answering = healthy;
     return healthy;
   }
@@ -107,6 +115,7 @@ export class LeaderCluster implements ShrinkingCluster {
   async #prove({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
     const identity = { clusterId: this.#clusterId, memberId };
     let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;
+    let cause: unknown;
     for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
       const connection = new MemberConnection(url, { ...this.#access, identity });
       this.#open.add(connection);
@@ -116,9 +125,10 @@ export class LeaderCluster implements ShrinkingCluster {
       } catch (error) {
         this.#drop(connection);
         problem = `${url}: ${messageOf(error)}`;
+        cause = error;
       }
     }
-    throw new EnvironmentError("unavailable", problem);
+    throw new EnvironmentError("unavailable", problem, { cause });
   }
 
   #drop(connection: MemberConnection | undefined): void {

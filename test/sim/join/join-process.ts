@@ -128,7 +128,14 @@ export class JoinProcess implements RunningCluster {
       "under-the-lock",
       `${this.#url} changes members without the lock`,
     );
-    return this.#call(apply);
+    const { cluster, time } = this.#world;
+    const sentAt = time.now;
+    return this.#call(() => {
+      const result = apply();
+      const members = cluster.members.map(({ id, isLearner }) => `${id}${isLearner ? " (learner)" : ""}`);
+      this.#world.note(`${this.#url}: its change from ${sentAt} leaves the members ${members.join(", ")}`);
+      return result;
+    });
   }
 
   async #call<T>(apply: () => T): Promise<T> {

@@ -1,4 +1,5 @@
 /** One run of `quorate leave` or of a shrink, as the cluster and clock of the real `Departure`. It has a newcomer's faults. */
+import type { Member } from "#node/membership/member.ts";
 import { SURVEY_VALID_MS } from "#node/replace/replacement.ts";
 import type { JoinLock } from "#node/replace/survey.ts";
 import type { Roster } from "#tools/leave/decide-leave.ts";
@@ -23,6 +24,8 @@ export class LeaveProcess implements ShrinkingCluster {
     running: readonly ModelMember[];
     leader?: ModelMember | undefined;
     isJoining: boolean;
+    /** A learner that does not answer may be removed without having been chosen. */
+    lostLearner?: ModelMember | undefined;
   } = {
     atMs: 0,
     voters: [],
@@ -41,7 +44,8 @@ export class LeaveProcess implements ShrinkingCluster {
     const events = {
       waits: (reason: string) => world.note(`operator: ${reason}`),
       elected: () => states.add("leaderMoved"),
-      removed: () => {
+      removed: ({ id }: Member) => {
+        if (id === this.#seen.lostLearner?.id && !world.left.has(id)) return;
         check(size > 0 || ++this.#removals === 1, "leaves-once", "one command removes two members");
         states.add("left");
       },
@@ -60,7 +64,9 @@ export class LeaveProcess implements ShrinkingCluster {
       const { members, record, answering } = cluster.survey();
       const { voters, leader } = cluster;
       const isJoining = members.some(({ isLearner, name }) => isLearner && name === record?.name);
-      this.#seen = { atMs: time.now, voters, running: voters.filter(({ runs }) => runs), leader, isJoining };
+      const running = voters.filter(({ runs }) => runs);
+      const lostLearner = cluster.members.find(({ isLearner, state }) => isLearner && state !== "up");
+      this.#seen = { atMs: time.now, voters, running, leader, isJoining, lostLearner };
       return { members, record, leaderId: leader?.id ?? 0n, healthy: answering };
     });
   }
@@ -80,7 +86,7 @@ export class LeaveProcess implements ShrinkingCluster {
 
   remove(id: bigint): Promise<void> {
     const { cluster, time, left } = this.#world;
-    const { atMs, voters, running, leader, isJoining } = this.#seen;
+    const { atMs, voters, running, leader, isJoining, lostLearner } = this.#seen;
     const isVoter = voters.some((member) => member.id === id);
     const remaining = running.filter((member) => member.id !== id).length;
     const isUrgent = time.now - this.#startMs >= PATIENCE_MS;
@@ -89,7 +95,11 @@ export class LeaveProcess implements ShrinkingCluster {
       "fresh-roster",
       `member ${id} is removed after a pause`,
     );
-    check(left.has(id), "stays-away", `the machine of member ${id} cannot tell that it has left`);
+    check(
+      left.has(id) || id === lostLearner?.id,
+      "stays-away",
+      `the machine of member ${id} cannot tell that it has left`,
+    );
     if (isVoter) {
       check(
         remaining > (voters.length - 1) / 2,

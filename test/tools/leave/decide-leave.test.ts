@@ -3,7 +3,7 @@ import { withLeft } from "#node/replace/join-record.ts";
 import { decideLeave, type Goal, type Roster } from "#tools/leave/decide-leave.ts";
 import { Departure, type ShrinkingCluster } from "#tools/leave/departure.ts";
 
-/** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner and `?` other learner. */
+/** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner, `!` unhealthy joining learner and `?` other learner. */
 function rosterOf(text: string): Roster {
   const words = text.split(" ");
   const members = words.map((word, at) => ({
@@ -11,14 +11,14 @@ function rosterOf(text: string): Roster {
     name: word.replace(/\W/, ""),
     peerUrls: [word],
     clientUrls: [],
-    isLearner: /[+?]/.test(word),
+    isLearner: /[+!?]/.test(word),
   }));
-  const peerUrls = words.filter((word) => word.endsWith("+"));
+  const peerUrls = words.filter((word) => /[+!]/.test(word));
   return {
     members,
     record: { step: "promote", name: "", peerUrls, voters: 0 },
     leaderId: BigInt(words.findIndex((word) => word.endsWith("*")) + 1),
-    healthy: new Set(members.filter((_, at) => !/[-+?]/.test(words[at] ?? "")).map(({ id }) => id)),
+    healthy: new Set(members.filter((_, at) => !/[-!]/.test(words[at] ?? "")).map(({ id }) => id)),
   };
 }
 
@@ -49,6 +49,37 @@ test.for([
 test("an urgent removal waits for neither a learner nor a new leader, but keeps the quorum", () => {
   expect(decide({ id: 1n }, "a* b c+", true)).toBe("remove a");
   expect(decide({ id: 1n }, "a* b c-", true)).toMatch(/^refuse/);
+});
+
+test.for([
+  ["a b* c!", "remove c"],
+  ["a b* c d- e!", "remove e"],
+  ["a b* c+", "remove a"],
+  ["a b* c d!", "remove a"],
+] as const)(
+  "an urgent removal from %s keeps the quorum even if a delayed promotion arrives: %s",
+  ([members, step]) => {
+    expect(decide({ id: 1n }, members, true)).toBe(step);
+  },
+);
+
+test("a member still leaves after the learner that was in its way, and only the member is recorded as having left", async () => {
+  let roster = rosterOf("a b* c!");
+  const marked: bigint[] = [];
+  const cluster: ShrinkingCluster = {
+    roster: () => Promise.resolve(roster),
+    tryLock: () => Promise.resolve({ write: () => Promise.resolve(), release: () => Promise.resolve() }),
+    moveLeader: () => Promise.resolve(),
+    markLeft: (id) => Promise.resolve(void marked.push(id)),
+    remove: (id) => {
+      roster = { ...roster, members: roster.members.filter((member) => member.id !== id) };
+      return Promise.resolve();
+    },
+  };
+  const events = { waits: () => {}, elected: () => {}, removed: () => {} };
+  await new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0).leave("a");
+  expect(roster.members.map(({ name }) => name)).toEqual(["b"]);
+  expect(marked).toEqual([1n]);
 });
 
 test.for([
