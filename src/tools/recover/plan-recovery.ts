@@ -28,7 +28,7 @@ export function planRecovery(
       type: "refuse",
       reason: `the cluster needs no recovery, because ${healthy.name} reaches a majority of its members; if it rejects writes, run \`quorate doctor\``,
     };
-  const voters = report?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const voters = listVoters(report, offers);
   const alive = voters.filter(({ id }) => offers.some(({ machine }) => machine === id));
   if (alive.length > voters.length / 2 && isOver)
     return {
@@ -41,13 +41,7 @@ export function planRecovery(
     return { type: "wait", reason: `waiting for ${namesOf(searching)} to check the backups` };
   const [best] = offers
     .flatMap(({ source, ...offer }) => (source === undefined ? [] : [{ ...offer, source }]))
-    // The last criterion makes two operators choose the same machine.
-    .toSorted(
-      (a, b) =>
-        b.source.revision - a.source.revision ||
-        b.source.index - a.source.index ||
-        (a.machine < b.machine ? -1 : 1),
-    );
+    .toSorted(byNewestSource);
   if (best === undefined)
     return {
       type: "refuse",
@@ -63,7 +57,9 @@ export function planRecovery(
   ];
   const generation = Math.max(...generations) + 1;
   const replaces = [...new Set(offers.flatMap(({ clusterId }) => clusterId ?? []))];
-  const silent = voters.filter((voter) => !alive.includes(voter));
+  // Either list may be the newer one, so the operator must rule out the voters of both.
+  const unlisted = listVoters(report, []).filter(({ id }) => !voters.some((voter) => voter.id === id));
+  const silent = [...voters, ...unlisted].filter(({ id }) => !offers.some((each) => each.machine === id));
   const summary = [
     `Plan: ${name} starts a new cluster from its ${describeSource(source)}. The other machines join it.`,
     source.backupAt === undefined
@@ -78,6 +74,35 @@ export function planRecovery(
     order: { purpose: "order", machine, generation, revision: source.revision, replaces },
     summary,
   };
+}
+
+/**
+ * The voters, as the survivor with the newest data lists them, or else as the report does. A cluster that loses its quorum just after
+ * a promotion cannot report it, and by the old report the survivors may be a majority for ever.
+ */
+function listVoters(
+  report: Report | undefined,
+  offers: readonly Offer[],
+): readonly { id: string; name: string }[] {
+  if (report === undefined) return [];
+  const survivors = offers.filter(({ clusterId }) => clusterId === report.clusterId).toSorted(byNewestSource);
+  // A survivor offers a backup only if its own data is older, and so is its list.
+  const newest = survivors.find(({ source }) => source?.backupAt === undefined) ?? survivors[0];
+  const ids = newest?.voters ?? report.members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  return ids.map((id) => {
+    const reported = report.members.find((member) => member.id === id);
+    const offered = offers.find(({ machine }) => machine === id);
+    return { id, name: reported?.name || offered?.name || id };
+  });
+}
+
+/** The last criterion makes two operators choose the same machine. */
+function byNewestSource(a: Offer, b: Offer): number {
+  return (
+    (b.source?.revision ?? -1) - (a.source?.revision ?? -1) ||
+    (b.source?.index ?? -1) - (a.source?.index ?? -1) ||
+    (a.machine < b.machine ? -1 : 1)
+  );
 }
 
 /** A line for each machine that has answered, and for each reported member that has not. */

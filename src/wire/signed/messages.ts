@@ -135,6 +135,8 @@ export interface Offer extends Signed {
   readonly name: string;
   /** The cluster of the machine's data. */
   readonly clusterId?: string | undefined;
+  /** The IDs of the voters, as the machine's running member lists them. The last report may be older than that list. */
+  readonly voters?: readonly string[] | undefined;
   /** The newest generation that the machine knows, or 0. */
   readonly generation: number;
   /** `quorum`: it reaches a majority. `searching`: it checks its backups. `failed`: it has given up an order. */

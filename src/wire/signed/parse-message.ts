@@ -95,6 +95,7 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     name: printable,
     state: oneOf(OFFER_STATES),
     clusterId: optional(id),
+    voters: optional(list(id, 1, MEMBERS_MAX)),
     source: optional(object({ revision: integer(0), index: integer(0), backupAt: optional(time) })),
     problem: optional(printable),
   },

@@ -82,6 +82,22 @@ test.for<[string, Offer[], boolean, string, string]>([
   });
 });
 
+test("a recovery counts the voters that were promoted after the last report", () => {
+  const stale = { ...REPORT, members: [member(1)] };
+  const plan = planRecovery(stale, [offer("a1", { ...data(7), voters: ["a1", "b2"] })], true);
+  expect(plan).toMatchObject({ order: { machine: "a1" } });
+  expect(plan).toHaveProperty("summary.2", expect.stringContaining("only if b2 cannot serve"));
+});
+
+test("a recovery is rejected if the survivors are a majority by the newest of their lists", () => {
+  const offers = [
+    offer("a1", { ...data(6), voters: ["a1", "a2", "a3"] }),
+    offer("f", { ...backup(9), clusterId: "c1", voters: ["a2", "a3", "f"] }),
+    offer("b2", { ...data(7), voters: ["a1", "a2", "b2"] }),
+  ];
+  expect(planRecovery(REPORT, offers, true)).toMatchObject({ type: "refuse" });
+});
+
 test("the plan of a recovery lists each machine's problem, and each silent member", () => {
   const offers = [offer("a1", data(7)), offer("f", { problem: "no access" })];
   expect(describeOffers({ ...REPORT, members: [member(1), member(2)] }, offers)).toEqual([

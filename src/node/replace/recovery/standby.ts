@@ -4,6 +4,7 @@
  */
 import { nextReport, type ReportContent, trustedReport } from "#client/signed/next-report.ts";
 import { isExpected, messageOf } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import {
   type Descriptor,
   isValidAt,
@@ -33,7 +34,7 @@ const BUSY_REPEAT_MS = 60_000;
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
 export const GENERATION_REVISIONS = 1e12;
 
-type Answer = Pick<Offer, "state" | "source" | "problem">;
+type Answer = Pick<Offer, "state" | "source" | "voters" | "problem">;
 
 export class Standby {
   readonly #ports: StandbyPorts;
@@ -228,6 +229,7 @@ export class Standby {
   /** A backup counts only if it is newer than this machine's data, as it is for a member that was long down. */
   async #bestSource(call: number): Promise<Answer> {
     const { clock, disk } = this.#ports;
+    const voters = await this.#readVoters();
     let [own, problem]: [RecoverySource | undefined, string | undefined] = [undefined, undefined];
     try {
       if (this.#member !== undefined && this.#isOurs(this.#member.clusterId)) own = disk.position();
@@ -245,14 +247,24 @@ export class Standby {
     }
     const { answer } = this.#search;
     const source = (answer.source?.revision ?? -1) > (own?.revision ?? -1) ? answer.source : own;
-    return { state: answer.state, source, problem: problem ?? answer.problem };
+    return { state: answer.state, source, voters, problem: problem ?? answer.problem };
   }
 
-  async #offer({ state, source, problem }: Answer): Promise<void> {
+  /** @returns undefined unless this machine's member runs. */
+  async #readVoters(): Promise<readonly string[] | undefined> {
+    const { probe, peerUrls } = this.#ports;
+    const views = await probe.views(peerUrls);
+    const own = views.find(({ clusterId }) => formatId(clusterId) === this.#member?.clusterId);
+    const voters = own?.members.filter(({ isLearner }) => !isLearner) ?? [];
+    // A member that has just joined lists nobody until it has applied its log.
+    return voters.length > 0 ? voters.map(({ id }) => formatId(id)) : undefined;
+  }
+
+  async #offer({ state, source, voters, problem }: Answer): Promise<void> {
     const { clock, name, token } = this.#ports;
     const [call, shown] = [this.#call, this.#ownOffer];
     if (call === undefined) return;
-    const answer = { call, state, source, problem: problem && reportedText(problem) };
+    const answer = { call, state, source, voters, problem: problem && reportedText(problem) };
     const isBusy = state === "restoring" || state === "searching";
     const isStale = isBusy && clock.date() - (shown?.time ?? 0) > BUSY_REPEAT_MS;
     if (shown !== undefined && summaryOf(shown) === summaryOf(answer) && !isStale) return;
@@ -325,8 +337,8 @@ export class Standby {
   }
 }
 
-const summaryOf = ({ call, state, source, problem }: Answer & Pick<Offer, "call">): string =>
-  JSON.stringify([call, state, source?.revision, source?.index, problem]);
+const summaryOf = ({ call, state, source, voters, problem }: Answer & Pick<Offer, "call">): string =>
+  JSON.stringify([call, state, source?.revision, source?.index, voters, problem]);
 
 /** @throws the error if it is a bug, or an abort. */
 function reasonOf(error: unknown): string {
