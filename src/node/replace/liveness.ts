@@ -46,7 +46,9 @@ function judge(id: bigint, before: Observation | undefined, now: Survey): Livene
     };
   const earlier = before?.liveness.get(id);
   const isComparable = before !== undefined && countingLeader(before) === leader;
-  if (!isComparable || earlier === undefined || changes.some((bytes) => bytes !== 0))
+  // A member that was reached last time may have been paused until a moment ago, and that survey may be old.
+  const wasReached = before?.answering.has(id) === true || before?.listening.has(id) === true;
+  if (!isComparable || wasReached || earlier === undefined || changes.some((bytes) => bytes !== 0))
     return { type: "unknown", reason: "does not answer, and the observation has just begun" };
   return earlier.type === "silent" ? earlier : { type: "silent", sinceMs: before.endMs };
 }

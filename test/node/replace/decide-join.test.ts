@@ -197,6 +197,16 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
   fc.assert(property, { numRuns: 300 });
 });
 
+test.for(["answers", "listens"] as const)(
+  "the time since a member last %s does not count as silence, because it may have been paused until now",
+  (sign) => {
+    const twentySeconds = surveys([sign, ...Array.from({ length: 20 }, () => undefined)], 0);
+    const firstAndLast = twentySeconds.filter((_, at) => at % 20 === 0);
+    const seen = firstAndLast.reduce<Observation | undefined>(observe, undefined);
+    expect(seen && outcome(newcomer(), seen)).toBe("wait");
+  },
+);
+
 test.for(["NOSPACE", "CORRUPT"])(
   "a newcomer names the alarm %s and the way out, unless it is not needed",
   (name) => {

@@ -80,7 +80,11 @@ export class JoinProcess implements RunningCluster {
     const { cluster, states } = this.#world;
     const { isLearner, peerUrls, state, deadAt, provenDeadAt } = cluster.get(id);
     const isOwn = isLearner && state === "gone" && peerUrls.includes(this.#url);
-    check(isOwn || this.#isRecent(deadAt), "only-the-dead", `member ${id} is ${state}, and was not dead`);
+    check(
+      isOwn || this.#isRecent(deadAt),
+      "only-the-dead",
+      `${this.#url} removes member ${id}, which is ${state} and was not dead`,
+    );
     check(
       isOwn || this.#wasPaused || this.#isRecent(provenDeadAt),
       "with-a-quorum",
