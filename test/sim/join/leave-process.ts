@@ -64,6 +64,7 @@ export class LeaveProcess implements ShrinkingCluster {
       const { members, record, answering } = cluster.survey();
       const { voters, leader } = cluster;
       const isJoining = members.some(({ isLearner, name }) => isLearner && name === record?.name);
+      if (this.#world.lock?.holder === this.#process) this.#world.rosterAt = time.now;
       const running = voters.filter(({ runs }) => runs);
       const lostLearner = cluster.members.find(({ isLearner, state }) => isLearner && state !== "up");
       this.#seen = { atMs: time.now, voters, running, leader, isJoining, lostLearner };

@@ -1,4 +1,5 @@
 /** The state of one simulated run of replacements, and the faults that strike its members. */
+import { SURVEY_VALID_MS } from "#node/replace/replacement.ts";
 import { EventCounts } from "../coverage.ts";
 import { Random } from "../random.ts";
 import { VirtualTime } from "../registry/virtual-time.ts";
@@ -64,6 +65,8 @@ export class JoinWorld {
   readonly left = new Set<bigint>();
   /** The operator has not finished, so the token does not grow. */
   isOperating = false;
+  /** When the operator last read the members under the lock. It may then remove any of them without looking again. */
+  rosterAt = -Infinity;
   readonly #enabled: readonly Fault[];
 
   constructor(seed: number, keptLines: number) {
@@ -147,6 +150,7 @@ export class JoinWorld {
       (each) =>
         each !== member && each.runs && !this.left.has(each.id) && this.time.now - each.deadAt > DOOMED_MS,
     );
-    return safe.length > members.length / 2;
+    const leaving = this.time.now - this.rosterAt <= SURVEY_VALID_MS ? 1 : 0;
+    return safe.length - leaving > (members.length - leaving) / 2;
   }
 }
