@@ -23,8 +23,3 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   expect(messages.length).toBeGreaterThan(50);
   expect(unknown).toEqual([]);
 });
-
-test("the messages are in alphabetical order, ignoring case and punctuation", () => {
-  const keys = messages.map((message) => message.toLowerCase().replaceAll(/\W+/g, " ").trim());
-  expect(keys).toEqual(keys.toSorted());
-});

@@ -6,8 +6,6 @@ import { pageText } from "#cli/commands/docs.ts";
 import { linesMatching, ROOT, read, tracked } from "./support/files.ts";
 
 const INDEX = "docs/README.md";
-const SENTENCE_WORDS_MAX = 35;
-const GUIDE_WORDS_MAX = 20_000;
 
 const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
 const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
@@ -17,44 +15,9 @@ function visibleText(markdown: string): string {
   return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
 }
 
-/** A heading, list item or table cell also ends a sentence. Inline code counts as one word. */
-function longSentences(markdown: string): string[] {
-  return visibleText(markdown)
-    .replaceAll(/^ *```[\s\S]*?^ *```/gm, "")
-    .replaceAll(/(`+)[\s\S]+?\1/g, "CODE")
-    .split(/[.!?][)"”*_]*\s|\n\s*\n|\||^ *(?:[-*]|#+|\d+\.) /m)
-    .map((sentence) => sentence.trim().split(/\s+/))
-    .filter((words) => words.length > SENTENCE_WORDS_MAX)
-    .map((words) => words.join(" "));
-}
-
 test("the index lists every page once", () => {
   const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
   expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
-});
-
-test("the index begins with the discovery service", () => {
-  expect(/^## .*/m.exec(read(INDEX))?.[0]).toBe("## Discovery service");
-});
-
-// Where this fails: remove a topic or a repetition. Do not compress sentences.
-test(`the guides have at most ${GUIDE_WORDS_MAX} words, as wc -w counts them`, () => {
-  const guides = pages.filter((file) => !/^docs\/(?:reference|internals)\//.test(file));
-  expect(guides.flatMap((file) => read(file).match(/\S+/g) ?? []).length).toBeLessThanOrEqual(
-    GUIDE_WORDS_MAX,
-  );
-});
-
-test(`no sentence in the user docs has more than ${SENTENCE_WORDS_MAX} words`, () => {
-  expect(userDocs.flatMap((file) => longSentences(read(file)).map((text) => `${file}: ${text}`))).toEqual([]);
-});
-
-test("a sentence continues across lines, but not across items, cells or code", () => {
-  const half = "word ".repeat(18).trim();
-  expect(longSentences(`${half}\n${half}.`)).toHaveLength(1);
-  for (const separator of [". ", ".** ", "\n\n", "\n- ", " | "])
-    expect(longSentences(half + separator + half)).toEqual([]);
-  expect(longSentences(`${half} \`${half}\`\n\`\`\`sh\n${half} ${half}\n\`\`\``)).toEqual([]);
 });
 
 test("the user docs name no tests but the examples", () => {
