@@ -1,4 +1,4 @@
-/** Runs a command in the test's own process, which saves a start. Only for help and for errors that need no server. */
+/** Runs a command in the test's own process, which saves a start. Only for commands that need no server. */
 import { vi } from "vitest";
 import { runCli } from "#cli/run.ts";
 import type { Outcome } from "./command.ts";
@@ -8,7 +8,7 @@ export async function runHere(args: readonly string[]): Promise<Omit<Outcome, "s
   const printed = { stdout: "", stderr: "" };
   const spies = (["stdout", "stderr"] as const).map((name) =>
     vi.spyOn(process[name], "write").mockImplementation((part) => {
-      printed[name] += String(part);
+      printed[name] += Buffer.from(part).toString();
       return true;
     }),
   );

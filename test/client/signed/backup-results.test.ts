@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BackupResults } from "#client/signed/backup-results.ts";
+import { codePoint } from "#test/support/code-point.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 
 const DAY_MS = 86_400_000;
@@ -34,7 +35,7 @@ test("no text of a backup failure makes its report invalid", () => {
     members,
   };
   fc.assert(
-    fc.property(fc.string({ unit: "binary", maxLength: 400, size: "max" }), (text) => {
+    fc.property(fc.string({ unit: codePoint, maxLength: 400, size: "max" }), (text) => {
       const results = new BackupResults();
       results.failed(1.5, text);
       expect(parseMessage(JSON.stringify({ ...report, ...results.mergedWith({}, 2) }))).toHaveProperty(

@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Lane, ownLane } from "#lib/limits/scheduler.ts";
+import { codePoint } from "#test/support/code-point.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
@@ -51,7 +52,7 @@ test("a result highlights the match and escapes the text, and comments are not s
 
 test("no query makes the search fail or adds markup to its page", async () => {
   const pieces = fc.oneof(
-    fc.string({ unit: "binary" }),
+    fc.string({ unit: codePoint }),
     fc.constantFrom(
       '"><script>',
       "__proto__",

@@ -1,6 +1,7 @@
 import { assert, constantFrom, json, property, uint8Array } from "fast-check";
 import { expect, test } from "vitest";
 import { hexDump, indentedJson, previewOf } from "#node/api/ui/value-text.ts";
+import { codePoint } from "#test/support/code-point.ts";
 
 test("indenting JSON keeps large numbers, escapes, the order of keys and duplicates", () => {
   const text = String.raw`{"b":12345678901234567890,"2":1.0e+0,"1":[ ],"b":"\u00e9 ,:{\"\\","":[-0,{}]}`;
@@ -18,7 +19,7 @@ test("indenting JSON keeps large numbers, escapes, the order of keys and duplica
 
 test("canonical JSON is indented as by JSON.stringify, whatever white space it had", () => {
   assert(
-    property(json({ stringUnit: "binary" }), constantFrom("", "\t", " \r\n"), (text, space) => {
+    property(json({ stringUnit: codePoint }), constantFrom("", "\t", " \r\n"), (text, space) => {
       const value: unknown = [JSON.parse(text)];
       expect(indentedJson(JSON.stringify(value, null, space), 1e9)).toBe(JSON.stringify(value, null, 2));
     }),

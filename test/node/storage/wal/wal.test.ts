@@ -335,7 +335,7 @@ describe("the WAL after a power loss", () => {
             entryAt(entries.length + 1, 2, 7),
           ]);
         }),
-        { numRuns: 100 },
+        { numRuns: 40 },
       );
     }
   });

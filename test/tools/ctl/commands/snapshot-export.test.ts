@@ -6,7 +6,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend/backend.ts";
 import { openBackend } from "#node/storage/backend/open-backend.ts";
 import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { quorate } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 import { bboltOf, fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
 
 /** A data directory with a database. */
@@ -21,8 +21,8 @@ async function dataDirWith(filling: (backend: Backend) => void): Promise<string>
   return dataDir;
 }
 
-const exported = async (...args: readonly string[]): ReturnType<typeof quorate> =>
-  quorate(["ctl", "snapshot", "export", ...args]);
+const exported = async (...args: readonly string[]): ReturnType<typeof runHere> =>
+  runHere(["ctl", "snapshot", "export", ...args]);
 
 test("snapshot export writes the data directory's database as a bbolt file for etcd", async () => {
   const dataDir = await dataDirWith(fill(300, 40));
@@ -53,7 +53,7 @@ test("snapshot export to a file writes a restorable snapshot with a hash, and ne
   expect((await exported("--data-dir", dataDir, file)).code).toBe(0);
   expect(readFileSync(file).length % 512).toBe(32);
   const restored = join(dataDir, "restored");
-  expect((await quorate(["ctl", "snapshot", "restore", file, "--data-dir", restored])).code).toBe(0);
+  expect((await runHere(["ctl", "snapshot", "restore", file, "--data-dir", restored])).code).toBe(0);
   const again = await exported("--data-dir", dataDir, file);
   expect([again.code, again.stderr]).toEqual([
     1,

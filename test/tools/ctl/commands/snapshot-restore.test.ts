@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
-import { quorate } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 import { bboltOf, fill } from "#test/node/storage/backend/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
@@ -40,8 +40,8 @@ const newDir = (): string => {
   folders += 1;
   return join(all, `data-${folders}`);
 };
-const restore = async (...args: readonly string[]): ReturnType<typeof quorate> =>
-  quorate(["ctl", "snapshot", "restore", ...args]);
+const restore = async (...args: readonly string[]): ReturnType<typeof runHere> =>
+  runHere(["ctl", "snapshot", "restore", ...args]);
 
 /** Items of the buckets that a restore changes. */
 function changed(dataDir: string): Record<string, string[]> {
@@ -95,7 +95,7 @@ test("snapshot restore creates the data directory of a member of a new cluster",
     ],
     newest: [expect.stringMatching(/^00000000000000095f0000000000000000 \d+$/)],
   });
-  const dump = await quorate(["ctl", "wal", "dump", dataDir]);
+  const dump = await runHere(["ctl", "wal", "dump", dataDir]);
   expect(dump.stdout.split("\n").slice(3, 7)).toEqual([
     expect.stringMatching(/^snapshot +term=0 index=0$/),
     expect.stringMatching(/^entry +term=1 index=1 conf  add /),

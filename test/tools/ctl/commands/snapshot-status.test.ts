@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { humanBytes } from "#lib/go/human-bytes.ts";
-import { quorate } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-status-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
 
 const golden = join(import.meta.dirname, "../../../node/storage/bbolt/golden/etcd-3.5.16.db");
-const status = async (...args: readonly string[]): ReturnType<typeof quorate> =>
-  quorate(["ctl", "snapshot", "status", ...args]);
+const status = async (...args: readonly string[]): ReturnType<typeof runHere> =>
+  runHere(["ctl", "snapshot", "status", ...args]);
 
 /** The output of etcdctl 3.5.16's `snapshot status` for the same file. */
 const PRINTED: Readonly<Record<string, string>> = {
@@ -75,6 +75,6 @@ describe("snapshot status fails", () => {
 });
 
 test("ctl accepts global flags before the command", async () => {
-  const { stdout } = await quorate(["ctl", "--write-out=table", "snapshot", "status", golden]);
+  const { stdout } = await runHere(["ctl", "--write-out=table", "snapshot", "status", golden]);
   expect(stdout).toBe(PRINTED["table"]);
 });

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { quorate } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-dump-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
@@ -22,8 +22,8 @@ function dataDir(change: (bytes: Buffer) => Buffer = (bytes) => bytes): {
   return { dir, path };
 }
 
-const dump = async (...args: readonly string[]): ReturnType<typeof quorate> =>
-  quorate(["ctl", "wal", "dump", ...args]);
+const dump = async (...args: readonly string[]): ReturnType<typeof runHere> =>
+  runHere(["ctl", "wal", "dump", ...args]);
 
 test("wal dump prints every record of the log", async () => {
   const { dir, path } = dataDir();

@@ -9,6 +9,7 @@ import {
 } from "#discovery/rules/member-value.ts";
 import { canonicalUrl, parsePeerUrl, type Reach } from "#discovery/rules/peer-url.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { webUrl } from "#test/support/web-url.ts";
 import { refusalOf } from "../support/make.ts";
 
 test("NAME=URL is parsed into a name and one peer URL", () => {
@@ -141,7 +142,7 @@ describe("canonicalUrl", () => {
 test("any text is either rejected with a reason, or parsed into pieces that reproduce it", () => {
   const piece = fc.oneof(
     fc.string(),
-    fc.webUrl(),
+    webUrl,
     fc.constantFrom("m", "=", ",", "http://", "https://", "10.0.0.1", "[::1]", ":2380", "a.b", "%25", "/"),
   );
   /** The value again, from what was understood of it; or the code of the refusal. */

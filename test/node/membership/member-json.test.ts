@@ -9,13 +9,14 @@ import {
   parseMembers,
   renderMembers,
 } from "#node/membership/member-json.ts";
+import { webUrl } from "#test/support/web-url.ts";
 
 const member: fc.Arbitrary<Member> = fc.record({
   id: fc.bigInt(0n, 0xffff_ffff_ffff_ffffn),
-  peerUrls: fc.array(fc.webUrl(), { minLength: 1 }),
+  peerUrls: fc.array(webUrl, { minLength: 1 }),
   isLearner: fc.boolean(),
   name: fc.string({ unit: "grapheme" }),
-  clientUrls: fc.array(fc.webUrl()),
+  clientUrls: fc.array(webUrl),
 });
 
 test("member contexts are encoded byte for byte as in Go", () => {
