@@ -2,19 +2,33 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { TestReporter } from "./scripts/test-reporter.ts";
-import { TestSequencer } from "./scripts/test-sequencer.ts";
 
 const NOT_QUICK = "test/{stress,interop,system,conventions}/**";
 /** These files measure or change their whole process, so other files must not share it. */
 const ISOLATED = "test/**/*.isolated.test.ts";
 /** These files replace a module, which requires Vite's loader. */
 const MOCKED = "test/**/*.mocked.test.ts";
+/** The quick tests in which members elect a leader in real time. */
+const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test.ts"];
 
-/** The service's tests, which run a second time with the registry in etcd. The second run is never in the quick tier. */
+/**
+ * These system tests install, build packages, run a browser or flood a server. That would starve another file's cluster
+ * until it holds an election, so they run one at a time.
+ */
+const ALONE = [
+  "test/system/{attacks,browser}/*.test.ts",
+  "test/system/documents/{install,readme,server,workstation}.test.ts",
+  "test/system/package.test.ts",
+];
+
+/** The service's tests that depend on the store. They run a second time with the registry in etcd, but not in the quick tier. */
 const BOTH_STORES = {
   stress: ["test/stress/{fuzz,torture}/*.test.ts", "test/stress/discovery/clusters.test.ts"],
   interop: [
-    "test/discovery/{access,http,service,v3}/**/*.test.ts",
+    "test/discovery/{service,v3}/**/*.test.ts",
+    "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,new,pages,signed,status,token}.test.ts",
+    "test/discovery/http/console/console.test.ts",
+    "test/discovery/access/access.test.ts",
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/cli/commands/serve.test.ts",
@@ -22,10 +36,31 @@ const BOTH_STORES = {
   ],
 };
 
+const CORES = availableParallelism();
+
+/**
+ * The projects of one stage share its workers, and a stage begins when the previous one has ended. A stage with clusters
+ * has at most one worker per core, because members that miss their heartbeats hold elections that no test asked for.
+ */
+const STAGES = {
+  // The extra worker uses the time in which another waits for a timer or the disk.
+  quick: { order: 0, maxWorkers: CORES + 1, testTimeout: 180_000 },
+  clusters: { order: 1, maxWorkers: CORES, testTimeout: 180_000 },
+  stress: { order: 2, maxWorkers: CORES, testTimeout: 400_000 },
+  interop: { order: 3, maxWorkers: CORES, testTimeout: 400_000 },
+  // Some of these tests follow a cluster for minutes, or install quorate from scratch.
+  system: { order: 4, maxWorkers: CORES, testTimeout: 900_000 },
+  alone: { order: 5, maxWorkers: 1, testTimeout: 900_000 },
+};
+
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
 
-function project(name: string, include: string[], options: Options = {}): TestProjectInlineConfiguration {
-  const isSlow = /^(?:stress|interop|system)/.test(name);
+function project(
+  name: string,
+  { order, maxWorkers, testTimeout }: (typeof STAGES)[keyof typeof STAGES],
+  include: string[],
+  options: Options = {},
+): TestProjectInlineConfiguration {
   return {
     test: {
       name,
@@ -41,11 +76,9 @@ function project(name: string, include: string[], options: Options = {}): TestPr
       unstubEnvs: true,
       // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
       env: { GOGC: "400", GOMAXPROCS: "1" },
-      // Many tests wait for timers or other programs, so more files run at once than there are cores.
-      maxWorkers: availableParallelism() + 2,
-      sequence: { groupOrder: isSlow ? 1 : 0 },
-      // The timeouts are generous because the machine may be busy. A passing test never waits for them.
-      testTimeout: isSlow ? 400_000 : 180_000,
+      maxWorkers,
+      sequence: { groupOrder: order },
+      testTimeout,
       hookTimeout: 120_000,
       expect: { poll: { timeout: 120_000 } },
       ...options,
@@ -53,6 +86,7 @@ function project(name: string, include: string[], options: Options = {}): TestPr
   };
 }
 
+const { quick, clusters, stress, interop, system, alone } = STAGES;
 const programs = { maxConcurrency: 2 };
 const etcdStore = { ...programs, globalSetup: "test/support/store-server.ts" };
 
@@ -60,25 +94,31 @@ export default defineConfig({
   test: {
     reporters: [new TestReporter()],
     silent: "passed-only",
-    sequence: { sequencer: TestSequencer },
     projects: [
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
-      project("quick-examples", ["examples/*.test.ts"], { isolate: true, experimental: {}, setupFiles: [] }),
-      project("quick-isolated", [ISOLATED], { exclude: [NOT_QUICK], isolate: true }),
-      project("quick-mocked", [MOCKED], { exclude: [NOT_QUICK], isolate: true, experimental: {} }),
-      project("quick-sim", ["test/sim/**/*.test.ts"], { isolate: true }),
-      project("quick-unit", ["test/**/*.test.ts"], { exclude: [NOT_QUICK, ISOLATED, MOCKED, "test/sim/**"] }),
+      project("quick-examples", clusters, ["examples/*.test.ts"], {
+        isolate: true,
+        experimental: {},
+        setupFiles: [],
+      }),
+      project("quick-clusters", clusters, CLUSTERS),
+      project("quick-isolated", quick, [ISOLATED], { exclude: [NOT_QUICK], isolate: true }),
+      project("quick-mocked", quick, [MOCKED], { exclude: [NOT_QUICK], isolate: true, experimental: {} }),
+      project("quick-sim", quick, ["test/sim/**/*.test.ts"], { isolate: true }),
+      project("quick-unit", quick, ["test/**/*.test.ts"], {
+        exclude: [NOT_QUICK, ISOLATED, MOCKED, ...CLUSTERS, "test/sim/**"],
+      }),
 
-      project("stress", ["test/stress/**/*.test.ts"], { isolate: true }),
-      project("stress-etcd-store", BOTH_STORES.stress, { ...etcdStore, isolate: true }),
+      project("stress", stress, ["test/stress/**/*.test.ts"], { isolate: true }),
+      project("stress-etcd-store", stress, BOTH_STORES.stress, { ...etcdStore, isolate: true }),
 
-      project("interop", ["test/interop/**/*.test.ts"], programs),
-      project("interop-etcd-store", BOTH_STORES.interop, etcdStore),
+      project("interop", interop, ["test/interop/**/*.test.ts"], programs),
+      project("interop-etcd-store", interop, BOTH_STORES.interop, etcdStore),
 
-      // Some of these tests install quorate from scratch, or follow a cluster for minutes.
-      project("system", ["test/system/**/*.test.ts"], { ...programs, testTimeout: 900_000 }),
+      project("system", system, ["test/system/**/*.test.ts"], { ...programs, exclude: ALONE }),
+      project("system-alone", alone, ALONE, { maxConcurrency: 1 }),
 
-      project("conventions", ["test/conventions/*.test.ts"]),
+      project("conventions", quick, ["test/conventions/*.test.ts"]),
     ],
   },
 });

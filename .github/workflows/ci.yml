@@ -56,16 +56,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tier: [interop, system]
+        tier: [interop, smoke]
     runs-on: ubuntu-24.04
-    # These tiers need Debian 12's packages, and root to create namespaces.
+    # These tests need Debian 12's packages, and root to create namespaces.
     container: { image: "node:26-bookworm", options: --privileged --init }
-    timeout-minutes: 40
+    timeout-minutes: 20
     steps:
       # The upgrade tests build the previous release from the history.
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
       - run: git config --global --add safe.directory '*'
-      - run: bash .ci/install
+      - run: bash .ci/install --ci
       - run: npm ci
       - run: npm run test:${{ matrix.tier }}

@@ -20,6 +20,18 @@ jobs:
       - uses: actions/checkout@v5
       - run: npm audit --omit=dev
 
+  all:
+    runs-on: ubuntu-24.04
+    container: { image: "node:26-bookworm", options: --privileged --init }
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/install
+      - run: npm ci
+      - run: npm run test:all
+
   # Fixed seeds keep the other workflows steady, but only new ones find anything. Each job prints the seed that replays it.
   new-seeds:
     strategy:

@@ -43,6 +43,12 @@ function findCgroup(): Found<string> {
 /** This process's control group, if servers can boot under it. */
 export const servers = findCgroup();
 
+/** The same for servers with etcd, Docker and the documents' other programs, which `fetch-debian.sh --minimal` leaves out. */
+export const equippedServers: Found<string> =
+  servers.type === "missing" || existsSync(join(DEBIAN, "usr/bin/etcd"))
+    ? servers
+    : { type: "missing", reason: "run scripts/fetch-debian.sh without --minimal" };
+
 /** @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path. */
 export async function bootServer(
   lab: Lab,

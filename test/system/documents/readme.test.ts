@@ -26,7 +26,6 @@ const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
   .filter((folder) => !folder.includes("node_modules") && !folder.startsWith(ROOT));
 
 test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
-  if (process.env["CI"] === undefined) context.skip("it installs all dependencies again; set CI=true");
   const [lab, [{ etcd }]] = openLab(context, both(etcd34, both(findProgram("dig"), findProgram("script"))));
   const [start, ...steps] = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({
     commands,

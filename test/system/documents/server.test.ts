@@ -1,42 +1,7 @@
-/** Builds the packages, and types each session that is marked `on server` into a freshly booted one. */
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
-import { openLab } from "#test/support/lab/lab.ts";
-import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
-import { bootServer, servers } from "#test/support/lab/server.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { Shell } from "#test/support/lab/shell.ts";
+/** The sessions on a server, except for those of install.test.ts. */
+import { equippedServers } from "#test/support/lab/server.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
-import { typeStrictly } from "#test/support/lab/typist.ts";
+import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
 
-const ROOT = join(import.meta.dirname, "../../..");
-const PREVIOUS = join(ROOT, ".cache/previous-release/release");
-/** Sessions with Docker or the previous release run only in CI. */
-const SLOW = /^\$ docker |install_previous/m;
-const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
-const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
-
-const packages = shared(async (release) => {
-  const args = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
-  await release.ok(process.execPath, args, { patienceMs: LONG_PATIENCE_MS });
-  return join(release.dir, "packages");
-});
-
-for (const { name, text } of findSessions("server")) {
-  test.concurrent(`${name}: its commands work on a server`, async (context) => {
-    if (SLOW.test(text) && process.env["CI"] === undefined) context.skip("it is slow; set CI=true");
-    const needsPrevious = text.includes("install_previous");
-    if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
-    if (text.includes("start_internet") && INTERNET.type === "missing") context.skip(INTERNET.reason);
-    const [lab, cgroup] = openLab(context, servers);
-    const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy"), usr: "/usr" };
-    const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
-    const shell = new Shell(lab, place, {});
-    expect(await shell.run(SETUP)).toBe("");
-    const surprise = await typeStrictly(shell, text);
-    if (surprise !== undefined) console.error(await shell.run("journalctl --lines 20 | cut -c -300"));
-    expect(surprise).toBeUndefined();
-  });
-}
+const sessions = findSessions("server").filter(({ name }) => !name.startsWith(INSTALL_PAGE));
+typeOnServer(sessions, equippedServers);

@@ -10,7 +10,6 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 
 for (const { name, text } of findSessions("workstation")) {
   test(`${name}: its commands work in a fresh clone`, async (context) => {
-    if (process.env["CI"] === undefined) context.skip("it installs all dependencies again; set CI=true");
     const [lab] = openLab(context, both(findProgram("npm"), findProgram("dpkg-deb")));
     symlinkSync(join(import.meta.dirname, "../../.."), join(lab.dir, "REPOSITORY"));
     const environment = {

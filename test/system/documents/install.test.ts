@@ -1,0 +1,7 @@
+/** Installs, runs and removes the .deb and the archive. This is one of the smoke tests, so it has its own file. */
+import { servers } from "#test/support/lab/server.ts";
+import { findSessions } from "#test/support/lab/typed.ts";
+import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
+
+const sessions = findSessions("server").filter(({ name }) => name.startsWith(INSTALL_PAGE));
+typeOnServer(sessions, servers);

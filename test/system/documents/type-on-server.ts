@@ -1,0 +1,43 @@
+/** Builds the packages, and types sessions that are marked `on server` into a freshly booted one. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
+import { bootServer } from "#test/support/lab/server.ts";
+import { shared } from "#test/support/lab/shared.ts";
+import { Shell } from "#test/support/lab/shell.ts";
+import type { ShellSession } from "#test/support/lab/typed.ts";
+import { typeStrictly } from "#test/support/lab/typist.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const PREVIOUS = join(ROOT, ".cache/previous-release/release");
+export const INSTALL_PAGE = "docs/discovery/install.md";
+const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
+const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
+
+/** Declares a test for each session. */
+export function typeOnServer(sessions: readonly ShellSession[], servers: Found<string>): void {
+  const packages = shared(async (release) => {
+    const args = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
+    await release.ok(process.execPath, args, { patienceMs: LONG_PATIENCE_MS });
+    return join(release.dir, "packages");
+  });
+
+  for (const { name, text } of sessions) {
+    test(`${name}: its commands work on a server`, async (context) => {
+      const needsPrevious = text.includes("install_previous");
+      if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
+      if (text.includes("start_internet") && INTERNET.type === "missing") context.skip(INTERNET.reason);
+      const [lab, cgroup] = openLab(context, servers);
+      const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy"), usr: "/usr" };
+      const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
+      const shell = new Shell(lab, place, {});
+      expect(await shell.run(SETUP)).toBe("");
+      const surprise = await typeStrictly(shell, text);
+      if (surprise !== undefined) console.error(await shell.run("journalctl --lines 20 | cut -c -300"));
+      expect(surprise).toBeUndefined();
+    });
+  }
+}
