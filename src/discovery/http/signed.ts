@@ -65,7 +65,7 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
     caller ??= access.creator(credentials, "pass it with --access-key-file");
     return caller;
   };
-  const { result, index } = await discovery.accept({ ...verified, from, creator });
+  const { result, index } = await discovery.accept(token, { ...verified, from, creator });
   const { after: cluster, plan } = result;
   if (plan !== undefined) metrics.registered(plan.role, plan.created);
   return { cluster, index };

@@ -7,6 +7,7 @@ import { customAlphabet } from "nanoid";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { tokenOfKey } from "#wire/signed/verify-message.ts";
 import type { HealthCounts } from "../registry/health-tally.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
@@ -29,7 +30,7 @@ import {
 } from "../rules/cluster-rules.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
 import { repeatedCluster } from "../rules/idempotency.ts";
-import { TokenGoneError } from "../rules/refusal.ts";
+import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import { refusedRegistration } from "../rules/refused-registrations.ts";
 import { removeMember } from "../rules/remove-member.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
@@ -259,10 +260,15 @@ export class Discovery extends LiveTokens {
 
   // ---- signed tokens
 
-  /** Applies a message to its token. @throws RefusedError, see "Signed tokens" in docs/reference/protocol.md. */
-  accept(request: SignedRequest): Promise<Updated<TokenChange>> {
-    const { message, from } = request;
-    const token = message.token as Token;
+  /**
+   * Applies a message to the token that the request's URL names.
+   * @throws RefusedError, see "Signed tokens" in docs/reference/protocol.md.
+   */
+  async accept(token: Token, request: SignedRequest): Promise<Updated<TokenChange>> {
+    const { message, envelope, from } = request;
+    // `verifyMessage` has checked this too. Anybody can sign with a key of their own, so no single line may separate the tokens.
+    if (message.token !== token || tokenOfKey(envelope.key) !== token)
+      refuse("bad_signature", "the message belongs to another token; sign it with this token's secret");
     return this.#change(token, { from }, (state, moment) =>
       acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() }),
     ).catch((error: unknown) =>

@@ -11,7 +11,14 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { DAY_MS, descriptor, member, registration, report } from "../support/signed-messages.ts";
+import {
+  DAY_MS,
+  descriptor,
+  member,
+  registration,
+  report,
+  signAsStranger,
+} from "../support/signed-messages.ts";
 import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
 
 const LONG_AGO_MS = CLOCK_SKEW_MAX_MS + 1;
@@ -129,6 +136,17 @@ test("forged, foreign and malformed messages create nothing", async () => {
   expect((await app.request(`${path}?signed`, { method: "POST", body: "[" })).status).toBe(400);
   expect(await send({ purpose: "deletion", time: now })).toBe(404);
   expect((await read()).cause).toContain("no such token");
+});
+
+test("a stranger cannot delete a token by posting to the URL of a token of their own", async () => {
+  const { app, key, send, read, now } = await open();
+  await send(descriptor(now));
+  const { ownToken, envelope } = signAsStranger(key.token, { purpose: "deletion", time: now });
+  const response = await app.request(`/${ownToken}?signed`, {
+    method: "POST",
+    body: JSON.stringify(envelope),
+  });
+  expect([response.status, (await read()).status]).toEqual([403, 200]);
 });
 
 test("replayed and delayed reports do not roll the member list back, whatever their time", async () => {

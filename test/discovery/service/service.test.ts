@@ -15,6 +15,9 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { byStore, STORE } from "#test/support/test-store.ts";
+import type { Envelope } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
 import { HeldStore } from "../support/held-store.ts";
 import {
   addressOf,
@@ -27,6 +30,11 @@ import {
   request,
   urlOf,
 } from "../support/make.ts";
+import {
+  descriptor,
+  signAsStranger,
+  registration as signedRegistration,
+} from "../support/signed-messages.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { labelOf } from "../support/token-label.ts";
 
@@ -733,3 +741,27 @@ test("walking all clusters yields to other requests between pages", async () => 
   expect(await Promise.race([other, walk])).toBe("other");
   await walk;
 });
+
+test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1), descriptor(NOW)])(
+  "a stranger's $purpose changes no token, even if it gets past the verification",
+  async (unsigned) => {
+    const { discovery } = await setUp();
+    const from = "10.0.0.1";
+    const accept = (token: string, envelope: Envelope) => {
+      const message = parseMessage(envelope.message);
+      return discovery.accept(token as Token, { message, envelope, from, creator: () => ({ from }) });
+    };
+    const victim = new TokenKey();
+    const created = await accept(victim.token, victim.sign(descriptor(NOW)));
+    const { ownToken, envelope } = signAsStranger(victim.token, unsigned);
+
+    for (const token of [victim.token, ownToken])
+      expect((await rejectionOf(accept(token, envelope))).code).toBe("bad_signature");
+    expect(await discovery.find(victim.token as Token)).toEqual({
+      type: "live",
+      cluster: created.result.after,
+      index: created.index,
+    });
+    expect((await discovery.find(ownToken as Token)).type).toBe("unknown");
+  },
+);

@@ -30,7 +30,11 @@ function create(discovery: Discovery, address: string, bytes = 0) {
 
 function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = from) {
   const signed = verifyMessage(key.token, key.sign(message));
-  return discovery.accept({ ...signed, from: address, creator: () => ({ from: address }) });
+  return discovery.accept(key.token as Token, {
+    ...signed,
+    from: address,
+    creator: () => ({ from: address }),
+  });
 }
 
 /** Creates large and then small tokens until each address is refused. */

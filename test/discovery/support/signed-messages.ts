@@ -1,12 +1,15 @@
 /** Messages for a signed token, with defaults. */
+import { generateKeyPairSync, sign } from "node:crypto";
 import type {
   Descriptor,
+  Envelope,
   Health,
   Report,
   ReportedMember,
   SignedRegistration,
 } from "#wire/signed/messages.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
+import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "#wire/signed/verify-message.ts";
 
 export const DAY_MS = 86_400_000;
 
@@ -60,4 +63,16 @@ export function down(...numbers: number[]): Pick<Health, "members"> {
 /** A report of the members 1 to 3, with a check. */
 export function checked(time: number, sequence: number, found: Partial<Health> = {}): Unsigned<Report> {
   return report(time, sequence, { members: [1, 2, 3].map((n) => member(n)), health: health(time, found) });
+}
+
+/** Signs a message for the victim's token with a stranger's key, which `TokenKey` would never do. */
+export function signAsStranger(victim: string, unsigned: Unsigned): { ownToken: string; envelope: Envelope } {
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  const key = publicKey
+    .export({ format: "der", type: "spki" })
+    .toString("hex")
+    .slice(PUBLIC_KEY_PREFIX.length);
+  const message = JSON.stringify({ ...unsigned, token: victim });
+  const signature = sign(null, Buffer.from(SIGNATURE_CONTEXT + message), privateKey).toString("hex");
+  return { ownToken: tokenOfKey(key), envelope: { key, message, signature } };
 }
