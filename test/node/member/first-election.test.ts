@@ -38,6 +38,10 @@ test("one founder campaigns as soon as a majority is connected, and the others w
   expect(await whatItDoes({ memberId: 1n, voters, connected: [2n, 3n], mayAdvance: false })).toEqual([]);
 });
 
+test("a founder does not campaign while only half of the voters are connected", async () => {
+  expect(await whatItDoes({ memberId: 1n, voters: [1n, 2n, 3n, 4n], connected: [2n] })).toEqual([]);
+});
+
 test("a member does not campaign early if it may already have a leader or is not a voter", async () => {
   const voters = [1n, 2n, 3n];
   const connected = [2n, 3n];

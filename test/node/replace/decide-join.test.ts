@@ -218,3 +218,16 @@ test.for(["NOSPACE", "CORRUPT"])(
     expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
   },
 );
+
+test.for([
+  [[1n], "unknown"],
+  [[1n, 2n], "silent"],
+] as const)("when the leader of four voters has heard from %o, the fourth is %s", ([heard, expected]) => {
+  const leader = {
+    isLeader: true,
+    receivedBytes: new Map(heard.map((id) => [id, 1])),
+    sendFailures: new Map(),
+  };
+  const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([[0n, leader]]) };
+  expect(observe(observe(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
+});

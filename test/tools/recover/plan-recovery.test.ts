@@ -110,3 +110,14 @@ test("the plan of a recovery lists each machine's problem, and each silent membe
 test("a refusal because of a quorum does not call members silent that have had no time to answer", () => {
   expect(describeOffers(REPORT, [offer("a1", { state: "quorum" })])).toEqual(["  a1  reaches a majority"]);
 });
+
+test("half of the voters are not a majority, so they may recover, however many learners answer", () => {
+  const members = [...[1, 2, 3, 4].map((n) => member(n)), member(5, { isLearner: true })];
+  const plan = (...machines: string[]) =>
+    planRecovery(
+      { ...REPORT, members },
+      machines.map((id) => offer(id, data(1))),
+      true,
+    ).type;
+  expect([plan("a1", "a2", "a5"), plan("a1", "a2", "a3")]).toEqual(["recover", "refuse"]);
+});

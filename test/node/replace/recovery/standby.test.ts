@@ -79,3 +79,16 @@ test("a survivor at a dead member's address is not a majority of three", async (
     false,
   );
 });
+
+test.for([
+  [[1, 2], false],
+  [[1, 2, 5], false],
+  [[1, 2, 3], true],
+] as const)("of four voters and the learner 5, the members %j are a majority: %s", async ([up, expected]) => {
+  const reported = [1, 2, 3, 4, 5].map((n) => member(n, { isLearner: n === 5 }));
+  const members = reported.map((each, at) => ({ ...each, id: BigInt(at + 1) }));
+  const answering = up.flatMap((n) => member(n).peerUrls);
+  const views = ([url = ""]: readonly string[]) =>
+    Promise.resolve(answering.includes(url) ? [{ clusterId: 0xc1n, members }] : []);
+  expect(await reachesMajority({ views }, { clusterId: "c1", members: reported }, undefined)).toBe(expected);
+});
