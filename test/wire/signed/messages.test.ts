@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { member, report } from "#test/discovery/support/signed-messages.ts";
+import {
+  CLOCK_SKEW_MAX_MS,
+  isNewer,
+  isValidAt,
+  RECOVERY_VALID_MS,
+  type ReportedMember,
+  sameMembers,
+} from "#wire/signed/messages.ts";
+
+test("a recovery message is valid from the allowed clock skew before its time until its life ends", () => {
+  const time = 1e12;
+  const offsets = [-CLOCK_SKEW_MAX_MS - 1, -CLOCK_SKEW_MAX_MS, RECOVERY_VALID_MS, RECOVERY_VALID_MS + 1];
+  const valid = offsets.map((ms) => isValidAt({ purpose: "rollCall", token: "", time }, time + ms));
+  expect(valid).toEqual([false, true, true, false]);
+});
+
+test("reports are ordered by generation and then by sequence, and a replay is not newer", () => {
+  const at = (generation: number, sequence: number) => ({
+    ...report(0, sequence, { generation }),
+    token: "",
+  });
+  const others = [undefined, at(1, 9), at(2, 4), at(2, 5), at(2, 6), at(3, 1)];
+  expect(others.map((other) => isNewer(at(2, 5), other))).toEqual([true, true, true, false, false, false]);
+});
+
+test("two lists have the same members in any order, but not if one lacks a member", () => {
+  const both = [member(1), member(2)];
+  expect(sameMembers(both, both.toReversed())).toBe(true);
+  expect([sameMembers(both, [member(1)]), sameMembers([member(1)], both)]).toEqual([false, false]);
+});
+
+test.for<Partial<ReportedMember>>([
+  { id: "f" },
+  { name: "other" },
+  { peerUrls: ["http://other:1"] },
+  { clientUrls: [] },
+  { isLearner: true },
+])("a list whose member has changed to %j is another list", (change) => {
+  expect(sameMembers([member(1), member(2)], [member(1), member(2, change)])).toBe(false);
+});
