@@ -1,15 +1,12 @@
 /** The tests that Stryker runs against each mutant. scripts/mutate.ts names the files in `MUTATE_TESTS`. */
-import { relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** The file that killed the previous mutant often kills the next one too. The other files follow, fastest first. */
 class LikelyKillerFirst extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const estimateCost = ({ project, moduleId }: TestSpecification): number => {
-      const last = this.ctx.cache.getFileTestResults(
-        `${project.name}:${relative(this.ctx.config.root, moduleId)}`,
-      );
+    const estimateCost = (file: TestSpecification): number => {
+      const last = this.ctx.cache.getTestSpecificationResult(file);
       return last?.failed ? -1 : (last?.duration ?? 0);
     };
     return Promise.resolve(files.toSorted((a, b) => estimateCost(a) - estimateCost(b)));

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
-import { refusedRegistration } from "#discovery/rules/refused-registrations.ts";
+import { openRefusals, refusedRegistration, withRefusal } from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, refusal } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
-import { NOW, rejectionOf, request } from "../support/make.ts";
+import { NOW, newCluster, registered, rejectionOf, request, sealed } from "../support/make.ts";
 import { FaceClient } from "../v3/client.ts";
 
 test("the status lists refused registrations of both protocols", async () => {
@@ -53,4 +53,28 @@ test("a recorded refusal has long text truncated and control characters replaced
   expect([refusedRegistration(hostile, "r".repeat(9000), NOW)]).toMatchObject([
     { name: `\uFFFD${"n".repeat(254)}…`, reason: `${"r".repeat(1000)}…` },
   ]);
+});
+
+const refusedAt = (ms: number, name = "m1", address = "10.0.0.1", reason = "first") => {
+  return { time: NOW + ms, name, address, reason };
+};
+
+test("a member that repeats its mistake has one refusal, whose time is updated once a minute", () => {
+  const list = [refusedAt(0), refusedAt(1, "m2"), refusedAt(2, "m1", "10.0.0.2")];
+  expect(withRefusal(list, refusedAt(59_999))).toBe(list);
+  expect(withRefusal(list, refusedAt(60_000))).toEqual([...list.slice(1), refusedAt(60_000)]);
+});
+
+test("a member that returns to an earlier mistake gets that refusal last, and late refusals are sorted in", () => {
+  const second = refusedAt(1, "m1", "10.0.0.1", "second");
+  expect(withRefusal([refusedAt(0), second], refusedAt(2))).toEqual([second, refusedAt(2)]);
+  expect(withRefusal([refusedAt(2)], second)).toEqual([second, refusedAt(2)]);
+});
+
+test("a member's latest refusal stays open until it registers, or the cluster completes or reports", () => {
+  const refusals = [refusedAt(-3, "m3"), refusedAt(-2, "m3"), refusedAt(-1, "m1"), refusedAt(0, "m2")];
+  const waiting = { ...registered(newCluster(3), request(1), request(2)), refusals };
+  expect(openRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
+  expect(openRefusals({ ...sealed(2), refusals })).toEqual([refusedAt(0, "m2")]);
+  expect(openRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
 });

@@ -1,12 +1,26 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import { NOW, newCluster, sealed, TOKEN, urlOf } from "../support/make.ts";
+import { member, report } from "../support/signed-messages.ts";
+
+function open() {
+  const lines: Record<string, unknown>[] = [];
+  const logger = createLogger("info", (line) => lines.push(JSON.parse(line) as Record<string, unknown>));
+  return { lines, events: new EventLog(logger) };
+}
+
+function withReport(changes: Partial<Report>): Cluster {
+  const message = JSON.stringify({ ...report(NOW, 1, changes), token: "0".repeat(48) });
+  return { ...sealed(3), signed: { registrations: [], report: { key: "", signature: "", message } } };
+}
 
 test("a flood of one kind of refusal is counted, and does not hide other kinds", () => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
-  const lines: unknown[] = [];
-  const events = new EventLog(createLogger("info", (line) => lines.push(JSON.parse(line))));
+  const { lines, events } = open();
   for (let n = 0; n < 130; n++) events.refused("key refused", undefined, undefined, {});
   events.refused("registration refused", undefined, undefined, {});
   now.mockReturnValue(1000);
@@ -15,4 +29,40 @@ test("a flood of one kind of refusal is counted, and does not hide other kinds",
     { msg: "registration refused" },
     { msg: "key refused", skipped: 30 },
   ]);
+});
+
+test.for([
+  ["discovery/my-secret", "a my-secret b", "a TOKEN b"],
+  ["discovery/eight-ch", "eight-ch", "TOKEN"],
+  ["discovery/the", "the name", "the name"],
+  [TOKEN, `dns${TOKEN.toUpperCase()}.example`, "dnsTOKEN.example"],
+  [
+    TOKEN,
+    'uses "http://host:1/other/name", not https://h/x; stop',
+    'uses "http://host:1/…", not https://h/…; stop',
+  ],
+] as const)("for the token %s, the reason %j is logged as %j", ([token, reason, logged]) => {
+  const { lines, events } = open();
+  events.refused("registration refused", { token: token as Token }, undefined, { reason });
+  expect(lines).toMatchObject([{ reason: logged }]);
+  expect(lines[0]).not.toHaveProperty("skipped");
+});
+
+test.for<[Partial<Report>, object[]]>([
+  [{ sequence: 2 }, []],
+  [{ generation: 2 }, [{ msg: "cluster accepted", "cluster-id": "c1", generation: 2 }]],
+  [{ clusterId: "c2" }, [{ msg: "cluster accepted", "cluster-id": "c2", generation: 1 }]],
+  [{ members: [member(2)] }, [{ msg: "members reported", "cluster-id": "c1", ids: ["a2"] }]],
+  [{ size: 5 }, [{ msg: "token resized", size: 5 }]],
+])("a report that differs from the last in %j logs only that change", ([changes, logged]) => {
+  const { lines, events } = open();
+  events.changed({ before: withReport({}), after: withReport(changes), ended: undefined }, undefined);
+  expect(lines).toMatchObject(logged);
+});
+
+test("a token whose members are all declared counts as completed, and one that a report restores does not", () => {
+  const { events } = open();
+  events.created(newCluster(1, { declared: [{ name: "a", peerUrl: urlOf(1) }] }), undefined);
+  events.created(withReport({}), undefined);
+  expect(events.counts).toEqual({ created: 2, completed: 1 });
 });

@@ -1,0 +1,228 @@
+/** What signed messages cost, and their edge cases. test/discovery/http/signed.test.ts follows them through the service. */
+import { expect, test } from "vitest";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { type Outcome, type Rules, stateAt, type TokenState } from "#discovery/rules/cluster-rules.ts";
+import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
+import {
+  clusterIdOf,
+  currentMembers,
+  initialCluster,
+  vacanciesOf,
+} from "#discovery/rules/signed/current-members.ts";
+import { warningsOf } from "#discovery/rules/warnings.ts";
+import { foundingToken } from "#wire/signed/founding-token.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
+import { CLOCK_SKEW_MAX_MS, RECOVERY_VALID_MS } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
+import type { Unsigned } from "#wire/signed/token-key.ts";
+import { HOUR_MS, NOW, refusalOf, rules } from "../support/make.ts";
+import {
+  checked,
+  DAY_MS,
+  descriptor,
+  down,
+  member,
+  registration,
+  report,
+} from "../support/signed-messages.ts";
+
+const TOKEN = "a".repeat(48);
+const from = "10.0.0.1";
+
+class SignedToken {
+  now = NOW;
+  rules: Rules;
+  state: TokenState;
+  #index = 2;
+
+  constructor(changes: Partial<Rules> = {}) {
+    this.rules = rules({ tokenTtlMs: DAY_MS, ...changes });
+  }
+
+  get cluster(): Cluster {
+    return this.state as Cluster;
+  }
+
+  send(unsigned: Unsigned): Outcome {
+    const envelope = { key: "", signature: "", message: JSON.stringify({ ...unsigned, token: TOKEN }) };
+    const request = { message: parseMessage(envelope.message), envelope, from, creator: () => ({ from }) };
+    const moment = { now: this.now, systemNow: this.now, nextIndex: this.#index++ };
+    const outcome = acceptMessage(this.rules, stateAt(this.rules, this.state, this.now), request, moment);
+    this.state = outcome.state;
+    return outcome;
+  }
+
+  /** @returns the code of the rejection. */
+  reject(unsigned: Unsigned): string {
+    return refusalOf(() => this.send(unsigned)).code;
+  }
+}
+
+const offer = (machine: string, call = NOW): Unsigned => {
+  return { purpose: "offer", time: NOW, call, machine, name: "m", generation: 1, state: "ready" };
+};
+
+test("only a change of the members, the size or the healthy members uses an index", () => {
+  const token = new SignedToken();
+  const messages = [
+    descriptor(NOW),
+    registration(NOW, 1),
+    registration(NOW + 1, 1),
+    checked(NOW, 1),
+    checked(NOW, 2),
+    checked(NOW, 3, down(2)),
+    { ...checked(NOW, 4, down(2)), size: 5 },
+    report(NOW, 5, { size: 5 }),
+    { purpose: "rollCall", time: NOW },
+    { purpose: "deletion", time: NOW },
+  ] as const;
+  expect(messages.map((each) => token.send(each).events ?? 0)).toEqual([1, 1, 0, 1, 0, 1, 1, 1, 0, 1]);
+  expect(new SignedToken().send(report(NOW, 1))).toMatchObject({ events: 1, state: { kind: "signed" } });
+});
+
+test("fifteen founders are prepaid, and then four more registrations, new or repeated", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW, { size: 17 }));
+  const founders = Array.from({ length: 16 }, (_, at) => registration(NOW, at + 1));
+  for (const each of founders) expect(token.send(each).isPrepaid).toBe(true);
+  const repeated = [1, 2, 3, 4].map((ms) => token.send(registration(NOW + ms, 1)).isPrepaid);
+  expect(repeated).toEqual([true, true, true, false]);
+});
+
+test("an unchanged report is free once an hour, and leaves the prepaid messages for changes", () => {
+  const token = new SignedToken();
+  let sequence = 0;
+  const isPrepaid = (n: number) =>
+    token.send(report(token.now, ++sequence, { members: [member(n)] })).isPrepaid;
+  isPrepaid(1);
+  expect([1, 1, 2, 3, 4, 5].map(isPrepaid)).toEqual([false, false, true, true, true, false]);
+  token.now += HOUR_MS;
+  expect([5, 5].map(isPrepaid)).toEqual([true, false]);
+});
+
+test("a report is due after the interval, also if the clock has gone back, and never before the first report", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  expect(isReportDue(token.cluster, NOW + DAY_MS)).toBe(false);
+  token.send(report(NOW, 1));
+  const offsets = [REPORT_INTERVAL_MS - 1, REPORT_INTERVAL_MS, -REPORT_INTERVAL_MS];
+  expect(offsets.map((ms) => isReportDue(token.cluster, NOW + ms))).toEqual([false, true, true]);
+});
+
+test("a token that a report creates expires by --report-ttl, even if --token-ttl is longer", () => {
+  const token = new SignedToken({ reportTtlMs: 1000 });
+  expect(token.send(report(NOW, 1)).state).toMatchObject({ expiresAt: NOW + 1000 });
+});
+
+test("a lower --max-size does not stop the reports of a cluster that is already larger", () => {
+  const token = new SignedToken();
+  const members = Array.from({ length: 9 }, (_, at) => member(at + 1));
+  token.send(report(NOW, 1, { size: 5, members: members.slice(0, 8) }));
+  token.rules = rules({ maxSize: 3 });
+  expect(token.reject(report(NOW, 2, { size: 5, members }))).toBe("size_out_of_range");
+  expect(token.send(report(NOW, 2, { size: 5, members: members.slice(1) })).events).toBe(1);
+});
+
+test("the registrations of one token are limited in their total length", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW, { size: 100 }));
+  const padded = (n: number) => ({ ...registration(NOW, n), padding: "x".repeat(100_000) });
+  for (const n of [1, 2]) token.send(padded(n));
+  expect(token.reject(padded(3))).toBe("too_many_members");
+});
+
+test("a replay changes nothing, so it costs no write", () => {
+  const token = new SignedToken();
+  for (const message of [
+    descriptor(NOW),
+    registration(NOW, 1),
+    { purpose: "rollCall", time: NOW } as const,
+    offer("a"),
+  ])
+    expect(token.send(message).state).toBe(token.send(message).state);
+});
+
+test("a report of the same generation drops the messages of a recovery that are no longer valid", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  for (const message of [{ purpose: "rollCall", time: NOW + 1 } as const, offer("a", NOW + 1)])
+    token.send(message);
+  token.now += RECOVERY_VALID_MS;
+  token.send(report(token.now, 2));
+  expect(token.cluster.signed?.recovery).toEqual([
+    expect.objectContaining({ message: expect.stringContaining("rollCall") }),
+  ]);
+});
+
+test("a full roll call still takes an order", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  for (let machine = 1; machine <= 30; machine++) token.send(offer(String(machine)));
+  expect(token.reject(offer("f"))).toBe("too_many_members");
+  token.send({
+    purpose: "order",
+    time: NOW,
+    call: NOW,
+    machine: "1",
+    generation: 2,
+    revision: 1,
+    replaces: [],
+  });
+  expect(token.cluster.signed?.recovery).toHaveLength(31);
+});
+
+test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {
+  const token = new SignedToken({ tokenTtlMs: 1 });
+  const ahead = report(NOW + CLOCK_SKEW_MAX_MS, 1);
+  token.send(ahead);
+  token.send({ purpose: "deletion", time: NOW });
+  token.now += 2 * CLOCK_SKEW_MAX_MS;
+  expect(token.reject(ahead)).toBe("token_retired");
+  token.now += 1;
+  expect(token.reject(ahead)).toBe("wrong_clock");
+});
+
+test("a complete token shows its founders with the IDs that they compute from all nonces", () => {
+  const token = new SignedToken();
+  const founders = [1, 2].map((n) => registration(NOW, n));
+  token.send(descriptor(NOW, { size: 2 }));
+  token.send(registration(NOW, 1));
+  expect([initialCluster(token.cluster), clusterIdOf(token.cluster), vacanciesOf(token.cluster)]).toEqual([
+    undefined,
+    undefined,
+    1,
+  ]);
+  token.send(registration(NOW, 2));
+  expect(currentMembers(token.cluster)).toEqual(
+    founders.map(({ name, peerUrls }) => {
+      return {
+        id: memberIdOf(peerUrls, foundingToken(TOKEN, founders)),
+        name,
+        peerUrls,
+        clientUrls: [],
+        isLearner: false,
+      };
+    }),
+  );
+});
+
+test("--initial-cluster names a reported voter by its ID if its name is empty, taken or could add a member", () => {
+  const token = new SignedToken();
+  const names = ["m", "m", "", "x=y", "x,y"];
+  const members = [...names.map((name, at) => member(at + 1, { name })), member(6, { isLearner: true })];
+  token.send(report(NOW, 1, { members }));
+  expect(initialCluster(token.cluster)?.replaceAll(/=[^,]+/g, "")).toBe("m,a2,a3,a4,a5");
+  expect(vacanciesOf(token.cluster)).toBe(0);
+});
+
+test("the warnings of a running cluster follow its report, and do not mistake unstarted members for namesakes", () => {
+  const token = new SignedToken();
+  const members = [member(1), member(2, { name: "" }), member(3, { name: "" })];
+  token.send(report(NOW, 1, { members, domain: "example.com" }));
+  expect(warningsOf(token.cluster)).toEqual([]);
+  token.send({ ...checked(NOW, 2, { healingFault: "the fault" }), size: 4 });
+  expect(warningsOf(token.cluster)).toEqual(
+    ["the fault", "4 members"].map((text) => expect.stringContaining(text) as string),
+  );
+});

@@ -1,0 +1,24 @@
+import { expect, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { tokenOfV3Name, v3NameOf } from "#discovery/rules/v3-name.ts";
+import { TOKEN } from "../support/make.ts";
+
+const SIGNED = "a".repeat(48);
+
+test.for([
+  [TOKEN, TOKEN],
+  ["team/a", "_etcd/registry/team/a"],
+  [`team/${SIGNED}`, `_etcd/registry/team/${SIGNED}`],
+] as const)("the v3 name %s and the token %s map to each other", ([name, token]) => {
+  expect([tokenOfV3Name(name), v3NameOf(token as Token)]).toEqual([token, name]);
+});
+
+test.for([SIGNED, `${SIGNED}#secret`, `http:/host/${SIGNED}`, `https://host/base/${SIGNED}#secret`])(
+  "the v3 name %s means the signed token, and never becomes a custom token that stores the secret",
+  (name) => expect(tokenOfV3Name(name)).toBe(SIGNED),
+);
+
+test.for(["discovery/a", "_etcd/registry/", `_etcd/registry/${TOKEN}`, `_etcd/registry/${SIGNED}`, SIGNED])(
+  "the token %s has no v3 name",
+  (token) => expect(v3NameOf(token as Token)).toBeUndefined(),
+);

@@ -1,0 +1,168 @@
+/** The exact bounds of `StorageLimit`, over a registry whose use the test sets. */
+import { expect, test } from "vitest";
+import { Usage } from "#discovery/registry/usage.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
+import { prepaidBytes, storedBytes } from "#discovery/rules/stored-size.ts";
+import {
+  type Bill,
+  type Cost,
+  payRegistration,
+  StorageLimit,
+  type StorageOptions,
+} from "#discovery/service/storage-limit.ts";
+import { codeOf, RefusedError } from "#lib/errors.ts";
+import { idOf, NOW, newCluster, registered, request } from "../support/make.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const FROM = "192.0.2.1";
+const NEIGHBOUR = "192.0.2.2";
+const CLUSTER = newCluster(3, { caller: { from: FROM } });
+const PRICE = prepaidBytes(CLUSTER);
+
+class FakeUsage extends Usage {
+  keepsHistory = false;
+  space: { capacity: number | undefined; used: number } = { capacity: 1000 * MIB, used: 0 };
+  readonly written: [address: string, bytes: number][] = [];
+
+  hold(address: string, bytes: number): void {
+    this.held.add(address, bytes);
+  }
+
+  override wrote(address: string, bytes: number): void {
+    this.written.push([address, bytes]);
+  }
+}
+
+function open(options: StorageOptions = {}) {
+  const usage = new FakeUsage();
+  const limit = new StorageLimit(usage, options);
+  /** @returns "ok", or the code of the rejection. */
+  const charge = (before?: Cluster, after = CLUSTER, cost?: Cost, from = FROM): string => {
+    const bill = limit.billFor(from);
+    try {
+      bill.pay(before, after, cost);
+      return "ok";
+    } catch (error) {
+      return codeOf(error);
+    } finally {
+      bill.close();
+    }
+  };
+  return { usage, limit, charge };
+}
+
+test.for([
+  [1000, undefined, 500, 500],
+  [100_000, undefined, 4096, 4096],
+  [1000, 900, 900, 600],
+  [undefined, undefined, 1024, 1024],
+  [undefined, 5000, 5000, 5000],
+] as const)(
+  "a store of %s MiB with --storage-limit %s has a limit of %i MiB, and %i free",
+  ([capacity, flag, max, free]) => {
+    const { usage, limit } = open({ storageBytesMax: flag && flag * MIB });
+    usage.space.capacity = capacity && capacity * MIB;
+    expect(limit.state).toMatchObject({ limit: max * MIB, free: free * MIB, problem: undefined });
+  },
+);
+
+test("a registry is full below 32 KiB of free space, and never reports less than none", () => {
+  const { usage, limit, charge } = open({ storageBytesMax: MIB });
+  usage.hold("10.0.0.1", MIB - 32 * KIB);
+  expect([charge(), limit.state.problem]).toEqual(["ok", undefined]);
+  usage.hold("10.0.0.1", 1);
+  expect([charge(), limit.state.problem]).toEqual(["storage_full", expect.any(String)]);
+  usage.hold("10.0.0.1", MIB);
+  expect(limit.state).toMatchObject({ free: 0, refused: { total: 1, network: 0 } });
+});
+
+test("a network may hold an eighth of the free space, and then each of its clients a 256th of that", () => {
+  const { usage, limit, charge } = open({ storageBytesMax: 500 * MIB });
+  // The store's own measurement leaves 128 MiB, whatever the clients hold.
+  usage.space.used = 472 * MIB;
+  usage.hold(FROM, 64 * KIB - PRICE + 1);
+  usage.hold(NEIGHBOUR, 16 * MIB - 64 * KIB - 1);
+  expect(charge()).toBe("ok");
+  usage.hold(NEIGHBOUR, 1);
+  expect([charge(), limit.state.refused]).toEqual(["share_used", { total: 0, network: 1 }]);
+  usage.hold(NEIGHBOUR, MIB);
+  usage.hold(FROM, -1);
+  expect(charge()).toBe("ok");
+});
+
+test("trusted clients have no shares, and only the store's measured size limits them", () => {
+  const { usage, charge } = open({ storageBytesMax: MIB, trustsClients: true });
+  usage.hold(FROM, 2 * MIB);
+  expect(charge()).toBe("ok");
+  usage.space.used = MIB;
+  expect(charge()).toBe("storage_full");
+});
+
+test("the service's own requests have no share", () => {
+  const { usage, charge } = open({ storageBytesMax: MIB });
+  usage.hold("", MIB / 2);
+  expect(charge(undefined, newCluster(3), {}, "")).toBe("ok");
+});
+
+test("a bill reserves its space once, however often its decision runs, and releases it when it closes", () => {
+  const { usage, limit } = open({ storageBytesMax: MIB });
+  const bill = limit.billFor(FROM);
+  bill.pay(undefined, CLUSTER);
+  bill.pay(undefined, CLUSTER);
+  expect(limit.state.free).toBe(MIB - PRICE);
+  bill.close();
+  expect([limit.state.free, usage.written]).toEqual([MIB, []]);
+});
+
+test("a store with history charges each version to its sender, but nothing for a rejected change", () => {
+  const { usage, limit, charge } = open({ storageBytesMax: MIB });
+  usage.keepsHistory = true;
+  const size = storedBytes(CLUSTER);
+  charge(CLUSTER, CLUSTER, { writes: 3 }, NEIGHBOUR);
+  const bill = limit.billFor(FROM);
+  bill.pay(CLUSTER, CLUSTER);
+  expect(limit.state.free).toBe(MIB - size);
+  usage.hold(FROM, MIB);
+  expect(() => bill.pay(CLUSTER, CLUSTER)).toThrow(RefusedError);
+  bill.close();
+  expect(usage.written).toEqual([[NEIGHBOUR, 3 * size]]);
+});
+
+test("a store with history takes prepaid changes up to 85 % of its capacity, and one without always does", () => {
+  const { usage, limit, charge } = open();
+  const pay = () => charge(CLUSTER, registered(CLUSTER, request(1)), { isPrepaid: true });
+  usage.space.used = 1000 * MIB;
+  expect(pay()).toBe("ok");
+  usage.keepsHistory = true;
+  usage.space.used = 850 * MIB;
+  limit.checkWritable();
+  expect(pay()).toBe("ok");
+  usage.space.used += 1;
+  expect(pay()).toBe("storage_full");
+  expect(() => limit.checkWritable()).toThrow(expect.objectContaining({ code: "registry_full" }));
+});
+
+test("a token above 1 MiB takes only changes that cost nobody anything", () => {
+  const { usage, charge } = open();
+  const refusal = { time: NOW, name: "", address: NEIGHBOUR, reason: "x".repeat(MIB) };
+  const large = { ...CLUSTER, refusals: [refusal] };
+  expect(charge(CLUSTER, large)).toBe("too_many_members");
+  usage.keepsHistory = true;
+  expect(charge(large, registered(large, request(1)), { isPrepaid: true })).toBe("ok");
+  // The member does not pay for rewriting a stranger's data.
+  expect(usage.written).toEqual([[FROM, PRICE]]);
+});
+
+test("a full registry rejects a new proxy, but lets a member repeat a registration whose response was lost", () => {
+  const { usage, limit } = open({ storageBytesMax: 0 });
+  usage.keepsHistory = true;
+  const pay = (cluster: Cluster, n: number, bill: Bill = limit.billFor(FROM)) =>
+    payRegistration(bill, cluster, registerMember(cluster, request(n), { now: NOW, nextIndex: 9 }));
+  const single = newCluster(1);
+  const complete = registered(single, request(1));
+  const lost = markResponseLost(complete, idOf(1), 3) ?? complete;
+  expect([pay(single, 1), pay(lost, 1)]).toEqual([true, false]);
+  expect(() => pay(complete, 2)).toThrow(expect.objectContaining({ code: "storage_full" }));
+});

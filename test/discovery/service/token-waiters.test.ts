@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { TokenWaiters } from "#discovery/service/token-waiters.ts";
+
+function open() {
+  const evicted: number[] = [];
+  const waiters: TokenWaiters<{ token: Token; n: number }> = new TokenWaiters((waiter) => {
+    evicted.push(waiter.n);
+    waiters.delete(waiter);
+  });
+  return { waiters, evicted };
+}
+
+test.for([
+  [2000, 1],
+  [100_000, 100],
+] as const)("beyond %i waiters on %i tokens, the oldest is evicted", ([limit, tokens]) => {
+  const { waiters, evicted } = open();
+  for (let n = 0; n <= limit; n++) waiters.add({ token: String(n % tokens) as Token, n });
+  expect([evicted, waiters.size]).toEqual([[0], limit]);
+});
+
+test("deleting a waiter, even twice, keeps the others on its token", () => {
+  const { waiters } = open();
+  const token = "a" as Token;
+  const first = { token, n: 1 };
+  const second = { token, n: 2 };
+  waiters.add(first);
+  waiters.add(second);
+  waiters.delete(first);
+  expect([...waiters.of(token)]).toEqual([second]);
+  waiters.delete(second);
+  waiters.delete(second);
+  expect([...waiters.of(token), ...waiters.all()]).toEqual([]);
+});
