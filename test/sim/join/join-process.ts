@@ -25,6 +25,7 @@ export class JoinProcess implements RunningCluster {
   readonly #world: JoinSite;
   readonly #url: string;
   readonly #member: ModelMember | undefined;
+  #surveyed: Survey | undefined;
   #hasCrashed = false;
   #wasPaused = false;
 
@@ -44,7 +45,7 @@ export class JoinProcess implements RunningCluster {
   }
 
   survey(): Promise<Survey> {
-    return this.#call(() => this.#world.cluster.survey());
+    return this.#call(() => (this.#surveyed = this.#world.cluster.survey()));
   }
 
   tryLock(): Promise<JoinLock | undefined> {
@@ -79,7 +80,9 @@ export class JoinProcess implements RunningCluster {
   remove(id: bigint): Promise<void> {
     const { cluster, states } = this.#world;
     const { isLearner, peerUrls, state, deadAt, provenDeadAt } = cluster.get(id);
-    const isOwn = isLearner && state === "gone" && peerUrls.includes(this.#url);
+    // Another machine's delayed promotion may have arrived since the survey.
+    const wasLearner = this.#surveyed?.members.some((each) => each.id === id && each.isLearner) === true;
+    const isOwn = wasLearner && state === "gone" && peerUrls.includes(this.#url);
     check(
       isOwn || this.#isRecent(deadAt),
       "only-the-dead",
