@@ -41,7 +41,7 @@ export class BackupStore {
     });
   }
 
-  /** Stores a backup and reads it back. Only then does it remove all but `keep` backups. @returns the name. */
+  /** Stores a backup and reads it back. Only then does it remove all but `keep` backups, and never the newest. @returns the name. */
   async save(info: BackupInfo, plain: Chunks, keep: number): Promise<string> {
     const name = this.#format.nameOf(info);
     const [sent, stored] = [createHash("sha256"), createHash("sha256")];
@@ -57,8 +57,11 @@ export class BackupStore {
         throw error;
       }
     });
-    const older = (await this.list()).filter((backup) => backup.name !== name);
-    for (const old of older.slice(keep - 1).toReversed())
+    const all = await this.list();
+    const others = all.filter((backup) => backup.name !== name);
+    // Two machines that keep one backup would otherwise each remove the other's, and leave none.
+    const surplus = others.slice(keep - 1).filter((backup) => backup !== all[0]);
+    for (const old of surplus.toReversed())
       await this.#explained("remove an old backup", () => this.#destination.remove(old.name));
     return name;
   }

@@ -43,9 +43,10 @@ test("retention keeps the newest backups, and touches neither another token's no
 
 test("retention keeps the new backup even if this machine's clock makes it the oldest", async () => {
   const { files, save } = open();
-  await save(info(1));
-  const name = await save(info(1, 1, 5), 1);
-  expect([...files.keys()]).toEqual([name]);
+  await save(info(1, 1, 6));
+  const newest = await save(info(1));
+  const name = await save(info(1, 1, 5), 2);
+  expect([...files.keys()]).toEqual([newest, name]);
 });
 
 test.for([
