@@ -70,6 +70,8 @@ export class ManagedCertificate implements ServerTls {
     } catch (error) {
       logger.warn("the stored certificate cannot be used; ordering a new one", { error: messageOf(error) });
     }
+    // A crash just after the certificate was stored leaves the record of an unfinished attempt.
+    if (renewalTime(this.#issued) > Date.now()) this.#retry = { ...this.#retry, failures: 0, error: "" };
     const metrics = new Metrics(this.metrics, "quorate_certificate_");
     metrics.computedGauge(
       "expiry_timestamp_seconds",
