@@ -19,6 +19,7 @@ export interface CollectorOptions {
   readonly now: () => number;
   /** The time between collections. 0 disables them. */
   readonly intervalMs: number;
+  readonly batchSize?: number | undefined;
   readonly logger: Logger;
   /** Replaces an expired cluster with its tombstone, and resolves when that is durable. */
   readonly retire: (cluster: Cluster) => Promise<void>;
@@ -56,21 +57,21 @@ export class ExpiryCollector {
   }
 
   async #collect(): Promise<void> {
-    const { registry, now, retire } = this.#options;
+    const { registry, now, retire, batchSize = BATCH_SIZE } = this.#options;
     const stopped = this.#stopping.signal;
     let [retired, forgotten] = [0, 0];
     const sweep = async (tokens: ExpiredTokens): Promise<void> => {
       while (!stopped.aborted) {
-        const batch = await tokens.expired(now(), BATCH_SIZE);
+        const batch = await tokens.expired(now(), batchSize);
         if (batch.length === 0) break;
         await Promise.all(batch.map(retire));
         retired += batch.length;
         await nextTurn();
       }
       while (!stopped.aborted) {
-        const dropped = await tokens.forget(now(), BATCH_SIZE);
+        const dropped = await tokens.forget(now(), batchSize);
         forgotten += dropped;
-        if (dropped < BATCH_SIZE) break;
+        if (dropped < batchSize) break;
         await nextTurn();
       }
     };

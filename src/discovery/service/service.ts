@@ -104,6 +104,7 @@ export class Discovery extends LiveTokens {
       registry,
       now: () => this.now(),
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
+      batchSize: options.gcBatchSize,
       logger,
       retire: (cluster) => this.#retireExpired(cluster),
     });
@@ -303,6 +304,11 @@ export class Discovery extends LiveTokens {
       return { state: deletionOf(this.rules, cluster, now), events: 1, cluster, index: nextIndex };
     }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
     return result;
+  }
+
+  /** Deletes the expired tokens now, as happens every `gcIntervalMs`. Never rejects. */
+  collectExpired(): Promise<void> {
+    return this.#collector.collect();
   }
 
   async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {

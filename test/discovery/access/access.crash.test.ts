@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { Access } from "#discovery/access/access.ts";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
@@ -20,7 +20,7 @@ test("after a crash at any step of generating the admin key, the next start has 
   const folder = temporaryFolder();
   let allowed = ["another key", "the same key"];
   const logger = createLogger("info", () => (allowed = ["the same key"]));
-  await crashAtEveryStep({
+  const steps = await crashAtEveryStep({
     storage: folderStorage(folder),
     model: () => allowed,
     run: () => start(folder, logger),
@@ -32,4 +32,5 @@ test("after a crash at any step of generating the admin key, the next start has 
       },
     },
   });
+  expect(steps.length).toBeGreaterThan(1);
 });

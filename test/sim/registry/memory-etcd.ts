@@ -72,6 +72,15 @@ export class MemoryEtcd {
     this.revision = revision;
   }
 
+  clone(): MemoryEtcd {
+    const copy = new MemoryEtcd();
+    copy.revision = this.revision;
+    copy.compacted = this.compacted;
+    copy.#history = [...this.#history];
+    copy.#pairs = new Map(this.#pairs);
+    return copy;
+  }
+
   #pairsAt(revision: number): Map<string, Pair> {
     const pairs = new Map<string, Pair>();
     for (const event of this.#history) if (event.modRevision <= revision) apply(pairs, event);
@@ -86,6 +95,8 @@ export class MemoryEtcd {
     for (const operation of succeeded ? success : failure) {
       if (operation.type === "range") ranges.push(this.range(operation));
       else if (operation.type === "txn") nested.push(this.#evaluate(operation, writes));
+      else if (operation.type === "delete" && operation.end !== undefined)
+        for (const { key } of this.range(operation).pairs) writes.push({ type: "delete", key });
       else writes.push(operation);
     }
     return { revision: this.revision, succeeded, ranges, nested };

@@ -67,7 +67,7 @@ test("a fetched backup is complete or absent, wherever the command crashes", asy
   await save(store, 7, 1);
   const folder = temporaryFolder();
   let allowed = ["absent", "7"];
-  await crashAtEveryStep({
+  const steps = await crashAtEveryStep({
     storage: folderStorage(folder),
     model: () => allowed,
     async run() {
@@ -81,6 +81,7 @@ test("a fetched backup is complete or absent, wherever the command crashes", asy
           : "absent",
     },
   });
+  expect(steps.at(-1)).toContain("created snapshot.db");
 });
 
 test.for([1, 2])(

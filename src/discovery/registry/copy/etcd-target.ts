@@ -23,18 +23,20 @@ export class EtcdTarget implements CopyTarget {
   readonly location: string;
   readonly #place: EtcdPlace;
   readonly #batch: Operation[] = [];
+  readonly #batchOperationsMax: number;
   #batchBytes = 0;
   /** The last known revisions of the keys `meta` and `updated`. */
   #revisions = { meta: 0, updated: 0 };
 
   /** Deletes the remains of an unfinished copy. @throws RefusedError target_not_empty */
-  static async open(place: EtcdPlace): Promise<EtcdTarget> {
-    const target = new EtcdTarget(place);
+  static async open(place: EtcdPlace, batchOperationsMax = BATCH_OPERATIONS_MAX): Promise<EtcdTarget> {
+    const target = new EtcdTarget(place, batchOperationsMax);
     await target.#claim();
     return target;
   }
 
-  private constructor(place: EtcdPlace) {
+  private constructor(place: EtcdPlace, batchOperationsMax: number) {
+    this.#batchOperationsMax = batchOperationsMax;
     this.#place = place;
     this.location = place.location;
   }
@@ -51,7 +53,7 @@ export class EtcdTarget implements CopyTarget {
     const operations = this.#place.layout.operations(state.token, undefined, record);
     const bytes = Buffer.byteLength(JSON.stringify(record));
     if (
-      this.#batch.length + operations.length > BATCH_OPERATIONS_MAX ||
+      this.#batch.length + operations.length > this.#batchOperationsMax ||
       this.#batchBytes + bytes > BATCH_BYTES_MAX
     )
       await this.#flush();

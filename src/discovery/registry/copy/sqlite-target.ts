@@ -12,7 +12,7 @@ import type { Change } from "../store.ts";
 import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
 /** A transaction ends once it has this many tokens and members. */
-const BATCH_ROWS = 10_000;
+const BATCH_ROWS_MAX = 10_000;
 
 /** A backup replaces an older one, but nothing replaces a registry. */
 type Purpose = "backup" | "registry";
@@ -23,23 +23,31 @@ export class SqliteTarget implements CopyTarget {
   readonly #part: PartialFile;
   readonly #store: SqliteStore;
   readonly #batch: Change[] = [];
+  readonly #batchRowsMax: number;
   #batchRows = 0;
   #createdIndex = 1;
   #lastIndex = 1;
 
   /** @throws RefusedError target_not_empty */
-  static async open(file: string, purpose: Purpose): Promise<SqliteTarget> {
+  static async open(file: string, purpose: Purpose, batchRowsMax = BATCH_ROWS_MAX): Promise<SqliteTarget> {
     refuseOccupied(file, purpose);
     if (purpose === "registry") makeDirectory(dirname(file), 0o700);
     const part = new PartialFile(file);
-    return new SqliteTarget(file, purpose, part, await openSqliteStore(part.path));
+    return new SqliteTarget(file, purpose, part, await openSqliteStore(part.path), batchRowsMax);
   }
 
-  private constructor(file: string, purpose: Purpose, part: PartialFile, store: SqliteStore) {
+  private constructor(
+    file: string,
+    purpose: Purpose,
+    part: PartialFile,
+    store: SqliteStore,
+    batchRowsMax: number,
+  ) {
     this.location = file;
     this.#purpose = purpose;
     this.#part = part;
     this.#store = store;
+    this.#batchRowsMax = batchRowsMax;
   }
 
   async add({ state, index }: CopiedToken): Promise<void> {
@@ -52,7 +60,7 @@ export class SqliteTarget implements CopyTarget {
     this.#batch.push({ token, before: undefined, after: created });
     if (!isCluster(state)) this.#batch.push({ token, before: created, after: undefined, tombstone: state });
     this.#batchRows += 1 + cluster.members.length;
-    if (this.#batchRows >= BATCH_ROWS) await this.#flush();
+    if (this.#batchRows >= this.#batchRowsMax) await this.#flush();
   }
 
   async *readBack(): AsyncGenerator<CopiedToken> {

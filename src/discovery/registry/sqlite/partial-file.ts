@@ -3,13 +3,18 @@ import { closeSync, openSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
+/** The name that the file has until it is complete. */
+export function getPartialPath(target: string): string {
+  return `${target}.part`;
+}
+
 export class PartialFile {
   readonly path: string;
   readonly #target: string;
 
   /** Fails early if the target is not writable, and restricts the file to its owner. */
   constructor(target: string) {
-    this.path = `${target}.part`;
+    this.path = getPartialPath(target);
     this.#target = target;
     this.discard();
     closeSync(openSync(this.path, "w", 0o600));

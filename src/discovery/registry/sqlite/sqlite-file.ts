@@ -17,6 +17,7 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
+import { getPartialPath } from "./partial-file.ts";
 
 /** How long to wait for a previous process to release the lock. */
 const LOCK_WAIT_MS = 3000;
@@ -63,6 +64,12 @@ function prepareFile(path: string): void {
   const folder = dirname(path);
   makeDirectory(folder, FOLDER_MODE);
   const isNew = !existsSync(path);
+  // After a power failure during a restore, the service would otherwise start by itself, without any token.
+  if (isNew && existsSync(getPartialPath(path)))
+    throw new EnvironmentError(
+      "registry_unfinished",
+      `registry ${path}: a copy to this directory has not finished; wait for \`quorate registry copy\`, or repeat it; to start without its tokens, delete ${getPartialPath(path)}`,
+    );
   closeSync(openSync(path, "a+", FILE_MODE));
   // The name of a new file is durable only after its folder is synced.
   if (isNew) syncPath(folder);

@@ -37,14 +37,19 @@ const MEMBER_LENGTH = 200;
 
 /**
  * Opens or creates the registry file and migrates it to the newest schema.
+ * @param generationTokens How many new tokens start a flush of the token index.
  * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
- *   registry_corrupt, registry_read_only, registry_unwritable, disk_full, disk_error.
+ *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
-export function openSqliteStore(path: string, logger: Logger = silentLogger): Promise<SqliteStore> {
+export function openSqliteStore(
+  path: string,
+  logger: Logger = silentLogger,
+  generationTokens?: number,
+): Promise<SqliteStore> {
   return settle<SqliteStore>(path, () => {
     const db = openRegistryFile(path, logger);
     try {
-      const store = new SqliteStore(db, path);
+      const store = new SqliteStore(db, path, generationTokens);
       store.probe();
       preallocateWal(`${path}-wal`);
       return store;
@@ -73,11 +78,11 @@ export class SqliteStore {
   #members: number;
   #lastIndex: number;
 
-  constructor(db: Database.Database, path: string) {
+  constructor(db: Database.Database, path: string, generationTokens?: number) {
     this.#db = db;
     this.#path = path;
     this.#sql = prepareStatements(db);
-    this.#tokens = new TokenIndex(db);
+    this.#tokens = new TokenIndex(db, generationTokens);
     const counts = db
       .prepare<[], { clusters: number; complete: number; members: number; last_index: number }>(
         "SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members, (SELECT last_index FROM registry) AS last_index FROM clusters WHERE gone_at IS NULL",

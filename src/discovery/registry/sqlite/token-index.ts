@@ -26,6 +26,7 @@ export class TokenIndex {
   readonly #insert;
   readonly #drop;
   readonly #setUntil;
+  readonly #generationTokens: number;
   #recent = newGeneration();
   #flushing: Generation | undefined;
   /** The number of buckets of `#flushing` that are in the file. */
@@ -36,7 +37,8 @@ export class TokenIndex {
   /** The number of tokens that may be flushed now. */
   #credit = 0;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database.Database, generationTokens = GENERATION_TOKENS) {
+    this.#generationTokens = generationTokens;
     this.#select = db.prepare<[string], { cluster: number }>(
       "SELECT cluster FROM token_index WHERE token = ?",
     );
@@ -49,7 +51,7 @@ export class TokenIndex {
     );
     for (const row of unflushed.iterate()) remember(this.#recent, keyOfToken(row.token), row.created_index);
     // Frequent restarts must not postpone the flush of a full generation indefinitely.
-    if (this.#recent.clusters.size >= GENERATION_TOKENS) db.transaction(() => this.#flushAll()).immediate();
+    if (this.#recent.clusters.size >= generationTokens) db.transaction(() => this.#flushAll()).immediate();
   }
 
   /** @returns the index of the cluster's creation. */
@@ -94,7 +96,7 @@ export class TokenIndex {
   advance(): void {
     this.#flushedAfterCommit = this.#flushed;
     if (this.#flushing === undefined) {
-      if (this.#recent.clusters.size < GENERATION_TOKENS) return;
+      if (this.#recent.clusters.size < this.#generationTokens) return;
       this.#flushing = this.#recent;
       this.#recent = newGeneration();
       this.#flushed = this.#flushedAfterCommit = this.#credit = 0;

@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
+import { ETCD } from "#test/discovery/support/crashable-store.ts";
+import { BASE_URL, request } from "#test/discovery/support/make.ts";
+import { crashDuringCopy, crashDuringExpiry } from "#test/discovery/support/registry-crashes.ts";
+import { RegistryHistory } from "#test/discovery/support/registry-history.ts";
+import type { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
+import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
+
+async function backUp(etcd: MemoryEtcd): Promise<Registry> {
+  const backup = ETCD.create();
+  await copyRegistry({
+    isLive: true,
+    openSource: () => ETCD.openSource(etcd),
+    openTarget: () => ETCD.openTarget(backup),
+  });
+  return ETCD.open(backup);
+}
+
+test("a crash or a backup at any step of the expiry in etcd shows the same tokens", async () => {
+  expect(await crashDuringExpiry(ETCD, backUp)).toContain("put /quorate/meta");
+});
+
+test("a copy from etcd to etcd is complete or unusable after a crash at any step, and can be repeated", async () => {
+  expect((await crashDuringCopy(ETCD, ETCD)).at(-1)).toContain("put /quorate/updated");
+});
+
+test("the member that completes a token can retry at another front end, until its response is on its way", async () => {
+  const history = new RegistryHistory();
+  const etcd = ETCD.create();
+  const registry = await ETCD.open(etcd);
+  const discovery = await history.start(registry);
+  const { token } = await discovery.create({ size: 1, baseUrl: BASE_URL });
+  let allowed = ["rank 0"];
+  const steps = await crashAtEveryStep({
+    storage: ETCD.storage(etcd),
+    model: () => allowed,
+    async run() {
+      await discovery.register(request(1, { token }));
+      allowed = ["rank 0", "rejected"];
+      await registry.settled();
+      allowed = ["rejected"];
+    },
+    crashed: {
+      "the retry": async (copy) => {
+        const other = await history.start(await ETCD.open(copy));
+        const outcome = await other.register(request(1, { token })).then(
+          ({ rank }) => `rank ${rank}`,
+          () => "rejected",
+        );
+        await other.close();
+        return outcome;
+      },
+    },
+  });
+  await discovery.close();
+  expect(steps).toHaveLength(2);
+});

@@ -1,0 +1,86 @@
+/** Both stores of the registry, for `crashAtEveryStep`. Every batch and page is as small as possible. */
+import { join } from "node:path";
+import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
+import type { CopySource, CopyTarget } from "#discovery/registry/copy/copy-registry.ts";
+import { EtcdPlace } from "#discovery/registry/copy/etcd-place.ts";
+import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
+import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
+import { openSqliteSource } from "#discovery/registry/copy/sqlite-source.ts";
+import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
+import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
+import { LocalRegistry } from "#discovery/registry/local-registry.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
+import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { LAYOUT } from "#test/sim/registry/deployment.ts";
+import { Machine } from "#test/sim/registry/machine.ts";
+import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
+import { VirtualTime } from "#test/sim/registry/virtual-time.ts";
+import type { Storage } from "#test/support/crash-at-every-step.ts";
+import { folderStorage } from "#test/support/folder-storage.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import type { RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+
+/** `Place` holds one registry: it is a data directory or an etcd cluster. */
+export interface CrashableStore<Place> {
+  readonly create: () => Place;
+  readonly storage: (place: Place) => Storage<Place>;
+  readonly open: (place: Place) => Promise<Registry>;
+  readonly openSource: (place: Place) => Promise<CopySource>;
+  readonly openTarget: (place: Place) => Promise<CopyTarget>;
+}
+
+export const SQLITE: CrashableStore<string> = {
+  create: temporaryFolder,
+  storage: folderStorage,
+  open: async (folder) =>
+    new LocalRegistry(await openSqliteStore(join(folder, REGISTRY_FILE), silentLogger, 1), silentLogger),
+  openSource: (folder) => openSqliteSource(join(folder, REGISTRY_FILE)),
+  openTarget: (folder) => SqliteTarget.open(join(folder, REGISTRY_FILE), "registry", 1),
+};
+
+export const ETCD: CrashableStore<MemoryEtcd> = {
+  create: () => new MemoryEtcd(),
+  storage: (etcd) => ({
+    freeze() {
+      const frozen = etcd.clone();
+      // The lease of a crashed front end expires.
+      frozen.write({ type: "delete", key: LAYOUT.lock });
+      return () => frozen.clone();
+    },
+    watch(onChange) {
+      const listener = (events: readonly { type: string; key: string }[]): void =>
+        onChange(events.map(({ type, key }) => `${type} ${key}`).join(", "));
+      etcd.listeners.add(listener);
+      return () => etcd.listeners.delete(listener);
+    },
+  }),
+  open(etcd) {
+    const machine = new SmallPageMachine(new TimeWithoutLimits(), etcd);
+    return EtcdRegistry.open({ keyspace: machine, timers: machine, prefix: LAYOUT.prefix });
+  },
+  openSource: (etcd) => openEtcdSource(connect(etcd)),
+  openTarget: (etcd) => EtcdTarget.open(connect(etcd), 1),
+};
+
+function connect(etcd: MemoryEtcd): EtcdPlace {
+  return new EtcdPlace(new SmallPageMachine(new TimeWithoutLimits(), etcd), LAYOUT.prefix, "etcd");
+}
+
+/** Reads one token at a time. */
+class SmallPageMachine extends Machine {
+  override range(query: RangeQuery, timeoutMs: number): Promise<RangeResult> {
+    const isPage = query.limit !== undefined && query.keysOnly !== true;
+    return super.range(isPage ? { ...query, limit: 1 } : query, timeoutMs);
+  }
+}
+
+const LATENCY_MS_MAX = 2;
+
+/** Delivers messages in the next turn of the event loop. No time limit, lease or periodic check is ever due. */
+class TimeWithoutLimits extends VirtualTime {
+  override after(ms: number, run: () => void): () => void {
+    const immediate = ms <= LATENCY_MS_MAX ? setImmediate(run) : undefined;
+    return () => clearImmediate(immediate);
+  }
+}

@@ -1,0 +1,148 @@
+/** The crash tests that run with both stores. The etcd store is in memory and quick, and the tests of SQLite are in test/stress. */
+import { expect } from "vitest";
+import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
+import { codeOf } from "#lib/errors.ts";
+import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
+import { type CrashableStore, ETCD } from "./crashable-store.ts";
+import { RegistryHistory, type VisibleTokens } from "./registry-history.ts";
+
+/**
+ * Deletes the expired tokens one at a time, while clients send requests between any two of its steps.
+ * @param backUp Backs a registry up, and opens the backup.
+ * @param open Opens the registry of the running service.
+ */
+export async function crashDuringExpiry<Place>(
+  store: CrashableStore<Place>,
+  backUp: (place: Place) => Promise<Registry>,
+  place = store.create(),
+  open = store.open,
+): Promise<string[]> {
+  const history = new RegistryHistory();
+  const registry = await open(place);
+  const discovery = await history.start(registry);
+  await history.writePast(discovery);
+  const steps = await crashAtEveryStep({
+    storage: store.storage(place),
+    model: history.model,
+    async run(step) {
+      const housekeep = registry.housekeep.bind(registry);
+      const interrupt = async <T>(name: string, result: T): Promise<T> => {
+        await step(name);
+        if (history.random.chance(500)) await history.sendRequest(discovery);
+        return result;
+      };
+      registry.housekeep = (work) =>
+        housekeep((tokens) =>
+          work({
+            expired: async (now, limit) => interrupt("a search", await tokens.expired(now, limit)),
+            forget: async (now, limit) => {
+              const count = await tokens.forget(now, limit);
+              return interrupt(`forgot ${count}`, count);
+            },
+          }),
+        );
+      await discovery.collectExpired();
+    },
+    running: {
+      "the service": () => history.read(discovery, registry),
+      "a backup": async () => history.restart(await backUp(place)),
+    },
+    crashed: {
+      "a restart": async (copy) => history.restart(await store.open(copy)),
+      "a backup": async (copy) => history.restart(await backUp(copy)),
+      "the resumed expiry": async (copy) => {
+        const resumed = await history.start(await store.open(copy));
+        await resumed.collectExpired();
+        await resumed.close();
+        const swept = await store.open(copy);
+        await swept.housekeep(async (tokens) => {
+          expect(await tokens.expired(resumed.now(), 1), "expired tokens").toEqual([]);
+          expect(await tokens.forget(resumed.now(), 1), "old tombstones").toBe(0);
+        });
+        const { clusters } = await swept.stats();
+        const visible = await history.restart(swept);
+        expect(clusters, "stored tokens").toBe(visible.filter((line) => line.includes(" has ")).length);
+        return visible;
+      },
+    },
+  });
+  await discovery.close();
+  return steps;
+}
+
+/** Copies a registry one token at a time, while clients keep changing the source. */
+export async function crashDuringCopy<From, To>(
+  from: CrashableStore<From>,
+  to: CrashableStore<To>,
+): Promise<string[]> {
+  const history = new RegistryHistory();
+  const [source, target] = [from.create(), to.create()];
+  const discovery = await history.start(await from.open(source));
+  await history.writePast(discovery);
+  // This leaves tombstones, and an index that only the registry as a whole remembers.
+  await discovery.collectExpired();
+  const unchangedSource = from.storage(source).freeze();
+  const complete = history.model().at(-1) ?? [];
+  let allowed: TargetState[] = [[]];
+
+  const readTarget = async (place: To): Promise<TargetState> => {
+    try {
+      const registry = await to.open(place);
+      if ((await registry.stats()).clusters > 0) return await history.restart(registry);
+      await registry.close();
+      return [];
+    } catch (error) {
+      if (codeOf(error) === "registry_unfinished") return "unfinished";
+      throw error;
+    }
+  };
+
+  const steps = await crashAtEveryStep<To, TargetState>({
+    storage: to.storage(target),
+    model: () => allowed,
+    async run() {
+      allowed = [[], "unfinished"];
+      await copyRegistry({
+        isLive: true,
+        // A running service locks its SQLite file, and the copy reads a backup of it in any case.
+        openSource: () => from.openSource((from as unknown) === ETCD ? source : unchangedSource()),
+        async openTarget() {
+          const opened = await to.openTarget(target);
+          allowed = ["unfinished"];
+          return {
+            location: opened.location,
+            add: (token) => opened.add(token).then(() => history.sendRequest(discovery)),
+            readBack: () => opened.readBack(),
+            async publish(position) {
+              allowed = ["unfinished", complete];
+              await opened.publish(position);
+              allowed = [complete];
+            },
+            close: async () => opened.close?.(),
+          };
+        },
+      });
+    },
+    crashed: {
+      "a service": readTarget,
+      "the repeated command": async (copy) => {
+        const before = await readTarget(to.storage(copy).freeze()());
+        const outcome = await copyRegistry({
+          isLive: false,
+          openSource: () => from.openSource(unchangedSource()),
+          openTarget: () => to.openTarget(copy),
+        }).then(() => "copied", codeOf);
+        const wasComplete = before !== "unfinished" && before.length > 0;
+        expect(outcome).toBe(wasComplete ? "target_not_empty" : "copied");
+        expect(await readTarget(copy)).toEqual(complete);
+        return before;
+      },
+    },
+  });
+  await discovery.close();
+  expect(steps.length).toBeGreaterThan(complete.length);
+  return steps;
+}
+
+type TargetState = VisibleTokens | "unfinished";
