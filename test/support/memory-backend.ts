@@ -122,6 +122,9 @@ export class MemoryBackend implements Backend {
     this.#changes = 0;
   }
 
+  /** Has no effect, because a test keeps a copy of what it considers stored. */
+  stopCommitting(): void {}
+
   makeDurable(): Promise<number> {
     this.commit();
     return Promise.resolve(this.consistentIndex);

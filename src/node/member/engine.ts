@@ -466,6 +466,7 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   #fail(error: unknown): void {
+    this.machine.backend.stopCommitting();
     this.#end({ type: "failed", error: toError(error) });
   }
 

@@ -7,6 +7,7 @@ import { filesEnding } from "#lib/files/files-ending.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
+import { putOp, txnOf } from "../state/mvcc/support/requests.ts";
 import {
   joining,
   Lab,
@@ -144,6 +145,26 @@ describe("one member", () => {
     for (const _ of [1, 2])
       await expect(lab.start(place, newCluster([place]))).rejects.toThrow("its log is missing");
   });
+
+  test.each([1, 200_000])(
+    "a member that fails inside a transaction with values of %i bytes applies it once after its restart",
+    async (bytes) => {
+      const place = await lab.place("a");
+      const node = await lab.start(place, newCluster([place]));
+      await node.ready;
+      node.v3.node.machine.kv.onChange = ({ key }) => {
+        if (key === "b") throw new Error("the disk cannot be read");
+      };
+      const txn = txnOf(["a", "b", "c"].map((key) => putOp(key, "v".repeat(bytes))));
+      await expect(node.v3.node.propose("txn", txn)).rejects.toThrow("server stopped");
+      expect(await node.stopped).toMatchObject({ type: "failed" });
+
+      const restarted = await lab.start(place, neverAsked);
+      await restarted.ready;
+      const changes = [...restarted.v3.node.machine.kv.changesSince(1)];
+      expect(changes.map(({ key, main }) => `${key} at ${main}`)).toEqual(["a at 2", "b at 2", "c at 2"]);
+    },
+  );
 
   test("refuses a data directory that another member is using", async () => {
     const place = await lab.place("a");

@@ -116,6 +116,7 @@ export class BackendWriter {
         this.#waitForView(new Int32Array(command.barrier));
         break;
       case "close":
+        if (db.inTransaction) db.exec("ROLLBACK");
         db.pragma("wal_checkpoint(TRUNCATE)");
         this.release();
         break;

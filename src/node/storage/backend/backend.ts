@@ -71,6 +71,11 @@ export interface Backend {
   readonly changes: number;
   /** Ends the transaction, which may be empty. Does not wait for the disk; see `makeDurable`. */
   commit(): void;
+  /**
+   * Ensures that neither the open transaction nor a later one is stored, not even by `close`. Call it after a failure,
+   * which may have interrupted an entry. The next start then replays that entry, as after a crash.
+   */
+  stopCommitting(): void;
 
   /** The file size in bytes, which the quota limits. Only `defragment` reduces it. */
   readonly size: number;

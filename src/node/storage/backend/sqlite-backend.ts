@@ -111,6 +111,7 @@ export class SqliteBackend implements Backend {
   readonly #chunk = new BatchWriter();
   #changes = 0;
   #isIndexChanged = false;
+  #isCommitting = true;
   /** Another file is about to replace this one. */
   #isReplacing = false;
   #isReplaced = false;
@@ -241,6 +242,7 @@ export class SqliteBackend implements Backend {
   }
 
   commit(): void {
+    if (!this.#isCommitting) return;
     if (this.#isIndexChanged) {
       this.#isIndexChanged = false;
       this.put("meta", CONSISTENT_INDEX, uint64Bytes(this.#consistent.index));
@@ -255,6 +257,10 @@ export class SqliteBackend implements Backend {
     this.#batch = newBatch(this.#batch.number + 1);
     this.#releaseCommitted();
     this.#waitForDisk(UNWRITTEN_BYTES_MAX);
+  }
+
+  stopCommitting(): void {
+    this.#isCommitting = false;
   }
 
   async makeDurable(): Promise<number> {
