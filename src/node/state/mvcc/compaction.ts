@@ -13,8 +13,8 @@ import {
 import { type DroppedRevisions, subOf } from "./key-history.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 
-/** The number of key histories visited in one slice. */
-const SLICE_HISTORIES = 2000;
+/** A slice that scans the index visits this many keys for each revision that a deleting slice may remove. */
+const HISTORIES_PER_DELETE = 2;
 /** The default number of revisions deleted in one slice, which is etcd's batch size. */
 export const SLICE_DELETES = 1000;
 
@@ -81,7 +81,7 @@ export class Compaction {
     }
     if (isPinned(this.#current)) return true;
     const { index } = this.#store;
-    this.#next = index.compact(this.#next, SLICE_HISTORIES, (history) =>
+    this.#next = index.compact(this.#next, deletesMax * HISTORIES_PER_DELETE, (history) =>
       history.compact(this.#current, this.#dropped),
     );
     return true;
