@@ -12,9 +12,7 @@ import type { Storage } from "./crash-at-every-step.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 interface FileImage {
-  /** May be shorter than `size` if the rest is zeros. */
   readonly bytes: Buffer;
-  readonly size: number;
   readonly mode: number;
 }
 
@@ -140,29 +138,9 @@ function readFolder(folder: string): FolderImage {
     if (entry.isDirectory()) image.set(relative(folder, path), "folder");
     // SQLite rebuilds its shared memory after a crash, and even a reader changes it.
     else if (entry.isFile() && !entry.name.endsWith("-shm"))
-      image.set(relative(folder, path), readFile(path));
+      image.set(relative(folder, path), { bytes: fs.readFileSync(path), mode: fs.statSync(path).mode });
   }
   return image;
-}
-
-const ZEROS = Buffer.alloc(128 * 1024);
-
-/** A segment of the Raft log is a sparse file of 64 MB, so reading stops where its hole begins. */
-function readFile(path: string): FileImage {
-  const file = fs.openSync(path, "r");
-  try {
-    const { size, mode, blocks } = fs.fstatSync(file);
-    const pieces: Buffer[] = [];
-    for (let offset = 0; offset < size; offset += ZEROS.length) {
-      const buffer = Buffer.allocUnsafe(Math.min(ZEROS.length, size - offset));
-      const piece = buffer.subarray(0, fs.readSync(file, buffer, { position: offset }));
-      if (offset >= blocks * 512 && piece.equals(ZEROS)) break;
-      pieces.push(piece);
-    }
-    return { bytes: Buffer.concat(pieces), size, mode };
-  } finally {
-    fs.closeSync(file);
-  }
 }
 
 function writeCopy(image: FolderImage): string {
@@ -172,7 +150,6 @@ function writeCopy(image: FolderImage): string {
     fs.mkdirSync(file === "folder" ? path : dirname(path), { recursive: true });
     if (file === "folder") continue;
     fs.writeFileSync(path, file.bytes, { mode: file.mode });
-    if (file.size > file.bytes.length) fs.truncateSync(path, file.size);
   }
   return copy;
 }

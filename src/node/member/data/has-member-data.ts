@@ -21,7 +21,7 @@ export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): b
   throw new EnvironmentError(
     "log_gone",
     `${snapshots} contains a member's data, but ${wal} has no log; if the log is elsewhere, set ` +
-      "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
-      "empty data directory",
+      "--wal-dir; if a restore was interrupted, restore again into an empty data directory; if the log is lost, " +
+      "remove this member from the cluster and add it again with an empty data directory",
   );
 }

@@ -82,14 +82,11 @@ export async function restoreMember({
 
   const folder = await SnapshotFolder.open(snapshots, silentLogger);
   await folder.save({ index, term, confState, data } satisfies Snapshot);
-  const founding = { entries, hardState: { term, vote: first.id, commit: index } };
+  const hardState = { term, vote: first.id, commit: index };
   const metadata = { nodeId: own.id, clusterId: founded.id };
-  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, founding);
-  try {
-    await wal.mark({ index, term, confState });
-  } finally {
-    await wal.close();
-  }
+  const initial = { snapshot: { index, term, confState }, entries, hardState };
+  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, initial);
+  await wal.close();
   return revision;
 }
 

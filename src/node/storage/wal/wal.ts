@@ -25,6 +25,12 @@ export function walExists(directory: string): boolean {
   }
 }
 
+/** The contents of a new log. */
+export interface InitialWrite extends WalWrite {
+  /** The snapshot that the member starts from, if any. */
+  readonly snapshot?: SnapshotMark | undefined;
+}
+
 /**
  * Creates the log of a new member as `<directory>.tmp`, and renames it once it is durable.
  * @param initial The first write. After a crash, the log either has all of it or does not exist.
@@ -33,7 +39,7 @@ export function walExists(directory: string): boolean {
 export async function createWal(
   options: WalOptions,
   metadata: Metadata,
-  initial: WalWrite = { entries: [], hardState: undefined },
+  initial: InitialWrite = { entries: [], hardState: undefined },
 ): Promise<Wal> {
   const directory = resolve(options.directory);
   const temporary = `${directory}.tmp`;
@@ -61,6 +67,7 @@ export async function createWal(
       lastIndex: 0,
     });
     try {
+      if (initial.snapshot !== undefined) await wal.mark(initial.snapshot);
       await wal.append([initial], true);
       await syncDirectory(temporary);
       await rename(temporary, directory);

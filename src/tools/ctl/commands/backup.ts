@@ -44,7 +44,7 @@ export const backup = command({
     const to = dataPaths({ dataDir: backupDir, walDir: backupWalDir });
     for (const folder of [to.snapshots, to.wal]) refuseUsed("backup-dir", folder);
     try {
-      await withStoppedMember({ dataDir, walDir }, () => copy(from, to));
+      await withStoppedMember({ dataDir, walDir }, () => copyMember(from, to));
     } catch (error) {
       for (const folder of [to.snapshots, to.wal]) rmSync(folder, { recursive: true, force: true });
       throw error;
@@ -53,7 +53,7 @@ export const backup = command({
 });
 
 /** Writes the log last, because a directory without a log does not count as a member's. */
-async function copy(from: DataPaths, to: DataPaths): Promise<void> {
+export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> {
   const [id, clusterId] = [randomId(), randomId()];
   const member: Member = {
     id,
@@ -74,14 +74,17 @@ async function copy(from: DataPaths, to: DataPaths): Promise<void> {
     await saved.save({ index, term, confState, data });
   }
   await copyDatabase(from.snapshots, to.snapshots, member);
-  const wal = await createWal({ directory: to.wal, logger: silentLogger }, { nodeId: id, clusterId });
-  try {
-    if (snapshot !== undefined) await wal.mark({ index, term, confState });
-    const kept = entries.map(translateEntry);
-    await wal.append([{ entries: kept, hardState }], true);
-  } finally {
-    await wal.close();
-  }
+  const initial = {
+    snapshot: snapshot === undefined ? undefined : { index, term, confState },
+    entries: entries.map(translateEntry),
+    hardState,
+  };
+  const wal = await createWal(
+    { directory: to.wal, logger: silentLogger },
+    { nodeId: id, clusterId },
+    initial,
+  );
+  await wal.close();
 }
 
 async function copyDatabase(from: string, to: string, member: Member): Promise<void> {

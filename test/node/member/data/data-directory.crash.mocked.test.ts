@@ -1,0 +1,249 @@
+/**
+ * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, so that every
+ * operation happens where `folderStorage` sees it.
+ */
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, expect, test, vi } from "vitest";
+import { hasCode } from "#lib/errors.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
+import { dataPaths } from "#node/member/data/data-paths.ts";
+import { hasMemberData } from "#node/member/data/has-member-data.ts";
+import { restoreMember } from "#node/member/data/restore-member.ts";
+import { defragmentFile } from "#node/storage/backend/defragment-file.ts";
+import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
+import { newestGeneration, removeGeneration } from "#node/storage/backend/generations.ts";
+import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
+import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
+import {
+  drawWrites,
+  loadSnapshot,
+  type Request,
+  readState,
+  takeSnapshot,
+  type V3State,
+} from "#test/node/state/support/v3-model.ts";
+import { Random } from "#test/sim/random.ts";
+import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
+import { folderStorage } from "#test/support/folder-storage.ts";
+import { SEED } from "#test/support/seed.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { openV3 } from "#test/support/v3-state.ts";
+import { copyMember } from "#tools/ctl/commands/backup.ts";
+import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
+
+vi.mock("#lib/start-thread.ts", { spy: true });
+// Every start reads the unused space of the log's last segment, which is normally 64 MB.
+vi.mock("#node/storage/wal/file-wal.ts", async (original) => ({
+  ...(await original<object>()),
+  SEGMENT_BYTES: 4096,
+}));
+beforeEach(() => {
+  vi.mocked(isUpgraded).mockReturnValue(true);
+});
+
+const random = new Random(SEED);
+const drawSome = (count: number): Request[] => drawWrites(random.below(2 ** 30), count);
+const compaction = (revision: number): Request => ({ compaction: { revision, physical: false } });
+const readSnapshot = (bytes: Uint8Array): Promise<V3State> => readState(openV3(loadSnapshot(bytes)));
+
+/** Returns a running member with a random history, a snapshot, and a compaction that has only begun. */
+async function startMember(): Promise<{ dataDir: string; snap: string; member: StoredMember }> {
+  const dataDir = temporaryFolder();
+  const member = await StoredMember.found(dataDir);
+  await member.write({ put: putOf("deleted", "old") }, ...drawSome(15), { deleteRange: deleteOf("deleted") });
+  await member.write({ put: putOf("kept") });
+  await member.write(compaction(member.model.revision));
+  for (let slices = random.between(2, 4); slices > 0; slices -= 1) member.machine.kv.compactSlice(1);
+  await member.cutLog();
+  await member.write(...drawSome(2));
+  return { dataDir, snap: join(dataDir, "member/snap"), member };
+}
+
+/** The first start completes or undoes what was interrupted, and the second shows that it left a sound directory. */
+async function restartTwice(dataDir: string): Promise<V3State> {
+  const first = await readMember(dataDir);
+  expect(await readMember(dataDir)).toEqual(first);
+  return first;
+}
+
+async function crashRunning(work: (member: StoredMember) => Promise<void>): Promise<string> {
+  const { dataDir, member } = await startMember();
+  const steps = await crashAtEveryStep({
+    storage: folderStorage(dataDir),
+    run: async (step) => {
+      await work(member);
+      await step("the work has ended");
+      await member.close();
+    },
+    model: () => member.allowed,
+    running: {
+      "the running member": () => readState(member.machine),
+      "a snapshot": async () => readSnapshot(await takeSnapshot(member.machine)),
+    },
+    crashed: { "a restart": restartTwice },
+  });
+  return steps.join("\n");
+}
+
+async function crashStopped(dataDir: string, member: StoredMember, run: () => unknown): Promise<string> {
+  const steps = await crashAtEveryStep({
+    storage: folderStorage(dataDir),
+    run,
+    model: () => member.allowed,
+    crashed: { "a restart": restartTwice },
+  });
+  return steps.join("\n");
+}
+
+/** Leaves the directory as etcd would: with `db` as its only database. */
+async function handOverToEtcd(snap: string): Promise<void> {
+  await exportForEtcd(snap);
+  removeGeneration(snap, newestGeneration(snap));
+}
+
+test("a compaction in SQLite survives a crash after every commit", async () => {
+  const steps = await crashRunning(async ({ machine }) => {
+    while (machine.kv.compactSlice(1)) machine.backend.commit();
+    await machine.backend.makeDurable();
+  });
+  expect(steps).toMatch(/changed .*sqlite-wal\nchanged .*sqlite-wal/);
+});
+
+test("cutting the log loses no acknowledged write at any step", async () => {
+  const steps = await crashRunning(async (member) => {
+    await member.write(...drawSome(1));
+    await member.cutLog();
+    await member.write(...drawSome(1));
+  });
+  expect(steps).toMatch(/removed member\/wal\/.*\.wal/);
+  expect(steps).toMatch(/removed member\/snap\/.*\.snap/);
+});
+
+test("a leader's snapshot is installed completely or not at all", async () => {
+  const steps = await crashRunning(async (member) => {
+    const missed = [{ put: putOf("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
+    await member.receiveSnapshot(missed, random.below(5));
+    await member.write(...drawSome(1));
+  });
+  expect(steps).toMatch(/created member\/snap\/v3-0+2\.sqlite/);
+});
+
+test("defragmenting a running member loses nothing at any step", async () => {
+  const steps = await crashRunning(async (member) => {
+    await member.machine.backend.defragment();
+    await member.write(...drawSome(1));
+  });
+  expect(steps).toMatch(/removed member\/snap\/v3-0+1\.sqlite/);
+});
+
+test("a large transaction is stored completely or not at all", async () => {
+  await crashRunning(async (member) => {
+    // The changes reach the database's writer in several chunks.
+    const puts = ["a", "b", "c"].map((key) => putOp(key, key.repeat(150_000)));
+    await member.write({ txn: txnOf(puts) }, { deleteRange: deleteOf("a", "d") });
+    await member.machine.backend.makeDurable();
+  });
+});
+
+test("the first start of a member can be cut short at any step", async () => {
+  const dataDir = temporaryFolder();
+  const empty = await readState(openV3());
+  const steps = await crashAtEveryStep({
+    storage: folderStorage(dataDir),
+    run: () => readMember(dataDir),
+    model: () => [empty],
+    crashed: { "a restart": restartTwice },
+  });
+  expect(steps.join("\n")).toMatch(/created member\/wal,/);
+});
+
+test("importing etcd's database can be cut short at any step", async () => {
+  const { dataDir, snap, member } = await startMember();
+  await member.close();
+  await handOverToEtcd(snap);
+  expect(await crashStopped(dataDir, member, () => readMember(dataDir))).toContain("db.imported-by-quorate");
+});
+
+test("exporting the database for etcd can be cut short at any step", async () => {
+  const { dataDir, snap, member } = await startMember();
+  await member.close();
+  expect(await crashStopped(dataDir, member, () => exportForEtcd(snap))).toContain("created member/snap/db");
+});
+
+test.each(["quorate", "etcd"])(
+  "defragmenting a stopped %s member can be cut short at any step",
+  async (kind) => {
+    const { dataDir, snap, member } = await startMember();
+    await member.close();
+    if (kind === "etcd") await handOverToEtcd(snap);
+    expect(await crashStopped(dataDir, member, () => defragmentFile(snap))).toContain("member/snap/");
+  },
+);
+
+test("an exported snapshot is complete as soon as it has its name", async () => {
+  const { snap, member } = await startMember();
+  await member.close();
+  const folder = temporaryFolder();
+  const read = async (copy: string): Promise<V3State | "no file"> => {
+    const path = join(copy, "snapshot.db");
+    if (!existsSync(path)) return "no file";
+    await checkSnapshotHash(path);
+    return readSnapshot(readFileSync(path));
+  };
+  await crashAtEveryStep({
+    storage: folderStorage(folder),
+    run: () => exportSnapshot(snap, join(folder, "snapshot.db")),
+    model: () => ["no file" as const, member.model.state],
+    crashed: { "reading the snapshot": read },
+  });
+  expect(await read(folder)).toEqual(member.model.state);
+});
+
+/** Creates a data directory in steps. It must hold all the data, or else be seen not to be a member's. */
+async function crashCreating(
+  expected: V3State,
+  create: (dataDir: string) => Promise<unknown>,
+  ...flags: string[]
+): Promise<void> {
+  const dataDir = temporaryFolder();
+  const start = async (copy: string): Promise<V3State | "unfinished"> => {
+    try {
+      if (!hasMemberData({ dataDir: copy, walDir: "" })) return "unfinished";
+    } catch (error) {
+      if (!hasCode(error, "log_gone")) throw error;
+      // The error's advice for this case.
+      rmSync(join(copy, "member"), { recursive: true });
+      await create(copy);
+    }
+    return readMember(copy, ...flags);
+  };
+  await crashAtEveryStep({
+    storage: folderStorage(dataDir),
+    run: () => create(dataDir),
+    model: () => ["unfinished" as const, expected],
+    crashed: { "a start": start },
+  });
+  expect(await start(dataDir)).toEqual(expected);
+}
+
+test("a restore that is cut short never starts with part of the data", async () => {
+  const { snap, member } = await startMember();
+  await member.close();
+  const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
+  await crashCreating(member.model.state, (dataDir) => {
+    const walDir = join(dataDir, "member/wal");
+    return restoreMember({ path, founded: CLUSTER, name: "default", dataDir, walDir, bumpTo: undefined });
+  });
+});
+
+test("a copy by `ctl backup` that is cut short never starts with part of the data", async () => {
+  const { dataDir, member } = await startMember();
+  await member.close();
+  const from = dataPaths({ dataDir, walDir: "" });
+  await crashCreating(
+    member.model.state,
+    (backupDir) => copyMember(from, dataPaths({ dataDir: backupDir, walDir: "" })),
+    "--force-new-cluster",
+  );
+});
