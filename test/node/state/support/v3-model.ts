@@ -1,4 +1,5 @@
 /** Random histories of v3 requests, and the state that a member must show after each of their entries. */
+import { buffer } from "node:stream/consumers";
 import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -11,7 +12,6 @@ import { BboltDatabase } from "#node/storage/bbolt/database.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
-import { decodeRangeResponse, encodeRangeResponse } from "#wire/proto/gen/rpc.ts";
 import { RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "../mvcc/support/arbitrary.ts";
 import { Model } from "../mvcc/support/model.ts";
@@ -121,10 +121,10 @@ export class V3Model {
 export async function readState({ kv, lessor, backend }: V3Machine): Promise<V3State> {
   const { revision, compactRevision } = kv;
   const oldest = Math.max(1, compactRevision);
-  const listKeys = (at: number): string[] =>
-    decodeRangeResponse(encodeRangeResponse(kv.range(rangeOf("\0", "\0", { revision: at })))).kvs.map(
-      describeKey,
-    );
+  const listKeys = (at: number): string[] => {
+    const { kvs } = kv.range(rangeOf("\0", "\0", { revision: at }));
+    return kvs.map((found) => describeKey("encoded" in found ? decodeKeyValue(found.encoded) : found));
+  };
   const view = backend.takeView();
   try {
     return {
@@ -148,7 +148,7 @@ export async function takeSnapshot({ backend }: V3Machine): Promise<Buffer> {
   const view = backend.takeView();
   try {
     const { chunks } = await view.bboltFile();
-    return Buffer.concat(await Array.fromAsync(chunks));
+    return await buffer(chunks);
   } finally {
     view.close();
   }
