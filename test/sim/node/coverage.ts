@@ -10,6 +10,8 @@ export const NODE_STATES = [
   "v3 writes",
   "v3 reads",
   "compactions",
+  "compactions resumed",
+  "hashes compared after a restart",
   "leases that ended",
   "leases renewed",
   "checkpoints taken back",

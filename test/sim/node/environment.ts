@@ -1,5 +1,6 @@
 /** The services that the simulated world provides to a node. */
 
+import type { V3Machine } from "#node/state/v3-machine.ts";
 import type { Message, NodeId } from "#raft/message.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import type { Random } from "../random.ts";
@@ -25,6 +26,8 @@ export interface NodeEnvironment {
   isConnected(a: NodeId, b: NodeId): boolean;
   /** Called after a node has performed its replica's effects. */
   afterTurn(node: SimNode): void;
+  /** Called when a node has loaded its database, at a start or from a snapshot. */
+  opened(node: SimNode, machine: V3Machine): void;
   elected(node: SimNode, term: number): void;
   reached(state: NodeState, count?: number): void;
 }

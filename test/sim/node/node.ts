@@ -30,8 +30,6 @@ const EPOCH = 1_790_000_000_000_000_000n;
 /** How long a removed member keeps running. */
 const REMOVAL_UNITS = 100;
 const REQUEST_BYTES_MAX = 1_000_000;
-/** The chance of a database commit per unit of time. */
-const COMMIT_PERMILLE = 20;
 /** How long sending a snapshot suspends log compaction. */
 const SENT_UNITS = 300;
 
@@ -84,7 +82,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   readonly #peers = new Set<NodeId>();
   readonly #removedPeers = new Set<NodeId>();
   #snapshotsInFlight = 0;
-  #isCompacting = true;
+  #isCompacting = false;
 
   constructor(member: Member, clusterId: bigint, world: NodeEnvironment) {
     this.id = member.id;
@@ -160,7 +158,6 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     this.#gathering = undefined;
     this.#later.length = 0;
     this.#stopAt = Infinity;
-    this.#isCompacting = false;
   }
 
   /** Shuts the node down permanently. */
@@ -244,7 +241,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
       version: VERSION,
       attributes: { name, clientUrls },
       stored,
-      v3: openV3(copyOf(this.disk.database), scenario),
+      v3: this.#openDatabase(),
       initialMembers,
       now: this.#time(),
       heartbeatMs: TICK * UNIT_MS,
@@ -301,7 +298,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     if (this.#meets("told")) return;
     if (this.#underWay === undefined && this.#jobs.length > 0) {
       // Several writes may share one sync.
-      const work = this.#jobs.splice(0, world.random.between(1, 4));
+      const work = this.#jobs.splice(0, world.random.between(1, world.scenario.writesPerSync));
       this.#underWay = { at: world.now + this.#writeTime(), work };
     }
   }
@@ -460,14 +457,26 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     const { disk } = this;
     disk.database = must(disk.received.get(snapshot.index), () => "a snapshot came without its database");
     disk.received.delete(snapshot.index);
-    return openV3(copyOf(disk.database), this.#world.scenario);
+    return this.#openDatabase();
+  }
+
+  /** Loads the stored database, and resumes its compaction. */
+  #openDatabase(): V3Machine {
+    const world = this.#world;
+    const machine = openV3(copyOf(this.disk.database), world.scenario);
+    const { compactRevision, finishedCompactRevision } = machine.kv;
+    this.#isCompacting = compactRevision > finishedCompactRevision;
+    world.reached("compactions resumed", this.#isCompacting ? 1 : 0);
+    world.opened(this, machine);
+    return machine;
   }
 
   /** Commits at random times. Committed changes are not replayed from the log. */
   #commitDatabase(): void {
-    const { random } = this.#world;
-    if (this.#isCompacting) this.#isCompacting = this.replica.v3.kv.compactSlice();
-    if (random.chance(COMMIT_PERMILLE)) this.disk.database = copyOf(this.replica.v3.backend);
+    const { random, scenario } = this.#world;
+    if (this.#isCompacting && random.chance(scenario.slices))
+      this.#isCompacting = this.replica.v3.kv.compactSlice(scenario.compactionBatch);
+    if (random.chance(scenario.commits)) this.disk.database = copyOf(this.replica.v3.backend);
   }
 
   /** Stores a local snapshot's file and queues its WAL mark. */

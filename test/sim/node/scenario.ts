@@ -31,6 +31,15 @@ export interface NodeScenario {
   /** The lease checkpoint interval. Undefined disables checkpoints. */
   readonly checkpointMs: number | undefined;
   readonly isCheckpointKept: boolean;
+  /** The revisions that one slice of a compaction removes. */
+  readonly compactionBatch: number;
+  /** Chances per unit of time, in permille: a slice of a running compaction, and a commit of the database. */
+  readonly slices: number;
+  readonly commits: number;
+  /** The chance of a compaction request per tick, in permille. */
+  readonly compactions: number;
+  /** The most writes that share one sync. */
+  readonly writesPerSync: number;
 }
 
 export function nodeScenarioOf(random: Random): NodeScenario {
@@ -63,5 +72,10 @@ export function nodeScenarioOf(random: Random): NodeScenario {
     hasAuth: random.below(2) === 0,
     checkpointMs: [undefined, 500, 1500][random.below(3)],
     isCheckpointKept: random.below(2) === 0,
+    compactionBatch: random.pick([1, 1, 2, 3, 10, 1000]),
+    slices: random.pick([30, 200, 1000]),
+    commits: random.pick([5, 20, 200]),
+    compactions: random.pick([5, 20, 60]),
+    writesPerSync: random.pick([1, 4, 16]),
   };
 }

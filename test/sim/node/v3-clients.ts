@@ -32,7 +32,6 @@ import { proposeAs } from "./propose-as.ts";
 
 const WATCHED = ["", ...FOLDERS, LEASED];
 /** The chance per tick, in permille. */
-const COMPACTIONS = 20;
 const MOVES = 40;
 const GUESTS = 200;
 
@@ -83,7 +82,7 @@ export class V3Clients {
     this.#with((node) => this.#authClients?.tick(node));
     if ((this.#authClients?.grants.length ?? 0) > 0 && random.chance(GUESTS))
       this.#with((node) => this.#use(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
-    if (random.chance(COMPACTIONS)) this.#with((node) => this.#compact(node));
+    if (random.chance(scenario.compactions)) this.#with((node) => this.#compact(node));
     for (const watch of this.#watches)
       if (random.chance(MOVES)) this.#with((node) => this.#place(watch, node));
   }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { must } from "#lib/assert.ts";
 import { foundCluster } from "#node/membership/founding.ts";
 import type { Member } from "#node/membership/member.ts";
+import type { V3Machine } from "#node/state/v3-machine.ts";
 import { type Message, MessageType, type NodeId } from "#raft/message.ts";
 import { checkHistory } from "#test/linearizability/history.ts";
 import { describeMessage } from "#test/raft/support/script-text.ts";
@@ -21,6 +22,7 @@ import { Trace } from "../trace.ts";
 import { NodeClients } from "./clients.ts";
 import { NODE_STATES, type NodeState } from "./coverage.ts";
 import type { NodeEnvironment } from "./environment.ts";
+import { KeyspaceHashes } from "./keyspace-hashes.ts";
 import { NODE_CRASH_POINTS, type NodeCrashPoint, SimNode } from "./node.ts";
 import { NODES_MAX, type NodeScenario, nodeScenarioOf } from "./scenario.ts";
 import { Trees } from "./trees.ts";
@@ -45,6 +47,7 @@ export class NodeWorld implements NodeEnvironment {
   readonly #clients: NodeClients;
   readonly #v3Clients: V3Clients;
   readonly #trees = new Trees();
+  readonly #hashes = new KeyspaceHashes();
   readonly #leaders = new Map<number, NodeId>();
   /** The databases of snapshots, by index. */
   readonly #databases = new Map<number, MemoryBackend>();
@@ -55,7 +58,6 @@ export class NodeWorld implements NodeEnvironment {
 
   /** @param folder A scratch folder. Its contents are deleted. */
   constructor(seed: number, keptLines: number, folder: string) {
-    // Derived without a random draw, so that recorded seeds replay unchanged.
     this.hasOldMembers = seed % 2 === 0;
     this.random = new Random(seed);
     this.scenario = nodeScenarioOf(this.random);
@@ -159,8 +161,14 @@ export class NodeWorld implements NodeEnvironment {
 
   afterTurn(node: SimNode): void {
     this.#trees.observe(node.id, node.replica, false);
+    this.#hashes.observe(node.name, node.replica.v3);
     this.#v3Clients.afterTurn(node);
     this.#startExpected(node);
+  }
+
+  opened(node: SimNode, machine: V3Machine): void {
+    const isCompared = this.#hashes.observe(`${node.name}, after opening its database,`, machine);
+    this.reached("hashes compared after a restart", isCompared && machine.kv.revision > 1 ? 1 : 0);
   }
 
   elected(node: SimNode, term: number): void {
