@@ -96,13 +96,12 @@ async function runV3(
 ): Promise<string | undefined> {
   const lab = new Lab();
   try {
-    const { servers } = await openPair(lab, kinds);
-    const compared = await runGenerated(servers, options);
+    const compared = await runGenerated(await openPair(lab, kinds, options.seed), options);
     process.stdout.write(`seed ${options.seed}: ${compared} answers are equal\n`);
     return undefined;
   } catch (error) {
     if (!(error instanceof V3DifferenceError)) throw error;
-    return (await shrink(error, () => openPair(lab, kinds))).message;
+    return (await shrink(error, () => openPair(lab, kinds, options.seed))).message;
   } finally {
     await lab.close();
   }

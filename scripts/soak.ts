@@ -16,7 +16,7 @@ import { Faults } from "#test/system/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
 import { soakReplacement } from "#test/system/replacement/soak.ts";
-import { flagsOf } from "#test/system/v3-faults/flags.ts";
+import { seededFlags } from "#test/system/v3-faults/flags.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
 import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
 import { runMain } from "./run-main.ts";
@@ -88,7 +88,7 @@ async function main(argv: readonly string[]): Promise<number> {
   for (let seed = values.seed; performance.now() < end; seed++) {
     const lab = new Lab();
     try {
-      const cluster = await Cluster.found(lab, members, { flags: flagsOf });
+      const cluster = await Cluster.found(lab, members, { flags: seededFlags(seed) });
       const { operations, unheard, faults } =
         api === "v2"
           ? await runFaults(cluster, { seed, seconds, clients, keys })

@@ -67,6 +67,8 @@ async function membersAt({ clientUrl, kind }: ClusterMember): Promise<readonly L
 
 export class Cluster {
   readonly links: PeerLinks;
+  /** A check that `restart` runs once the member serves again. */
+  afterRestart: (() => Promise<void>) | undefined;
   readonly #lab: Lab;
   readonly #options: ClusterOptions;
   #members: ClusterMember[] = [];
@@ -130,6 +132,7 @@ export class Cluster {
     const { program } = await this.#start(member, []);
     member.program = program;
     await member.program.says(READY);
+    await this.afterRestart?.();
   }
 
   /** Removes a member and returns its exit code. @param dismiss The default uses another member's v2 API. */

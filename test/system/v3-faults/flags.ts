@@ -1,5 +1,6 @@
 /** Flags for members under load. Low limits make them take and send snapshots during the test. */
 
+import { drawBatchFlags } from "#test/interop/v3/differential/batch-flags.ts";
 import { type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 
@@ -8,6 +9,11 @@ const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind =
 /** The entries that a leader of this kind retains after a snapshot. etcd 3.4 has no flag for this. */
 export const catchUpEntries = (kind: EtcdBinaries): number => (isOld(kind) ? 5000 : 100);
 export const SNAPSHOT_COUNT = 300;
+
+/** Returns `flagsOf` together with the batch sizes that the seed draws. */
+export function seededFlags(seed: number): (kind: EtcdBinaries) => readonly string[] {
+  return (kind) => [...flagsOf(kind), ...drawBatchFlags(kind, seed)];
+}
 
 export function flagsOf(kind: EtcdBinaries): readonly string[] {
   const flags = ["--snapshot-count", String(SNAPSHOT_COUNT), "--bcrypt-cost", "4"];

@@ -1,5 +1,6 @@
 /** Connections to the current members of a changing cluster. */
 
+import { isQuorate } from "#test/interop/v3/differential/batch-flags.ts";
 import { Server } from "#test/interop/v3/differential/server.ts";
 import type { Random } from "#test/stress/torture/random.ts";
 import type { ClusterMember } from "#test/support/lab/cluster.ts";
@@ -10,6 +11,7 @@ export interface AnyMember {
 
 export interface MemberList {
   readonly members: readonly Pick<ClusterMember, "clientUrl" | "kind">[];
+  afterRestart?: (() => Promise<void>) | undefined;
 }
 
 export class Members implements AnyMember {
@@ -22,6 +24,12 @@ export class Members implements AnyMember {
 
   get all(): readonly Server[] {
     return this.#cluster.members.map(({ clientUrl }) => this.#serverOf(clientUrl));
+  }
+
+  /** The members that are quorate nodes. */
+  get nodes(): readonly Server[] {
+    const nodes = this.#cluster.members.filter(({ kind }) => isQuorate(kind));
+    return nodes.map(({ clientUrl }) => this.#serverOf(clientUrl));
   }
 
   any(random: Random): Server {

@@ -4,6 +4,7 @@
  */
 
 import { type Ask, ask, shown } from "#test/interop/v3/differential/rpcs.ts";
+import type { Server } from "#test/interop/v3/differential/server.ts";
 import { FOLDERS } from "#test/linearizability/v3/calls.ts";
 import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/linearizability/v3/check.ts";
 import { checkGrants, GUEST, ROOT } from "#test/linearizability/v3/grants.ts";
@@ -14,6 +15,7 @@ import {
   encodeAuthUserGetRequest,
   encodeHashKVRequest,
   encodeLeaseLeasesRequest,
+  type HashKVResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { Administrator } from "./administrator.ts";
 import { askAs } from "./calls.ts";
@@ -49,6 +51,7 @@ export async function runV3Faults(
   disturb: () => Promise<void>,
 ): Promise<FaultReport> {
   const load = new Load(cluster, run);
+  cluster.afterRestart = () => load.compareHashes();
   try {
     await load.during(disturb);
     await load.judge();
@@ -56,6 +59,7 @@ export async function runV3Faults(
     const unheard = operations.filter(({ returned }) => returned === Infinity).length;
     return { operations: operations.length, unheard };
   } finally {
+    cluster.afterRestart = undefined;
     await load.close();
   }
 }
@@ -129,6 +133,26 @@ class Load {
     await this.#same("leases", ask("leaseLeases", encodeLeaseLeasesRequest, {}));
     await this.#same("roles", ask("roleList", encodeAuthRoleListRequest, {}));
     await this.#same("rights", ask("userGet", encodeAuthUserGetRequest, { name: GUEST }));
+  }
+
+  /**
+   * Compares the nodes' hashes at one revision while the load goes on. The comparison at the end is not enough, because
+   * later writes and compactions can remove a difference.
+   */
+  async compareHashes(): Promise<void> {
+    const { nodes } = this.#members;
+    const [first] = nodes;
+    if (first === undefined) return;
+    const hashes = await eventually("all nodes hash the same revisions", async () => {
+      const revision = (await askHash(first, 0)).header?.revision ?? 0;
+      const answers = await Promise.all(nodes.map((node) => askHash(node, revision)));
+      const isComparable = new Set(answers.map(({ compactRevision }) => compactRevision)).size === 1;
+      // At a compaction's revision, a member may answer with the hash that it stored for the compaction.
+      if (!isComparable || revision <= this.#compactor.last) return undefined;
+      return answers.map(({ hash }) => `${hash} at revision ${revision}`);
+    });
+    if (new Set(hashes).size > 1)
+      throw new Error(`after a restart, the nodes have the hashes ${hashes.join(", ")}`);
   }
 
   async close(): Promise<void> {
@@ -225,4 +249,11 @@ class Load {
       }),
     );
   }
+}
+
+/** @throws Error if the member does not answer, or has not reached the revision. */
+async function askHash(server: Server, revision: number): Promise<HashKVResponse> {
+  const reply = await askAs(server, ROOT, ask("hashKv", encodeHashKVRequest, { revision }));
+  if (reply.type !== "answered") throw new Error(shown(reply));
+  return reply.message as HashKVResponse;
 }

@@ -10,7 +10,7 @@ import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
 import { Faults } from "../node-faults/faults.ts";
-import { flagsOf } from "./flags.ts";
+import { seededFlags } from "./flags.ts";
 import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./run.ts";
 
 const SECONDS = 12;
@@ -23,7 +23,7 @@ async function underFaults(cluster: Cluster, seed: number): Promise<FaultReport>
 test.concurrent("three quorate nodes stay linearizable under v3 load with kills, pauses and partitions", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const { operations } = await underFaults(
-    await Cluster.found(lab, [node, node, node], { flags: flagsOf }),
+    await Cluster.found(lab, [node, node, node], { flags: seededFlags(1) }),
     1,
   );
   expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
@@ -32,7 +32,7 @@ test.concurrent("three quorate nodes stay linearizable under v3 load with kills,
 test.concurrent("two quorate nodes and an etcd stay linearizable under v3 load with faults", async (context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const { operations } = await underFaults(
-    await Cluster.found(lab, [node, node, etcd], { flags: flagsOf }),
+    await Cluster.found(lab, [node, node, etcd], { flags: seededFlags(2) }),
     2,
   );
   expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
@@ -40,7 +40,7 @@ test.concurrent("two quorate nodes and an etcd stay linearizable under v3 load w
 
 test.concurrent("a single node stays linearizable under v3 load while it is killed repeatedly", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
-  const cluster = await Cluster.found(lab, [node], { flags: flagsOf });
+  const cluster = await Cluster.found(lab, [node], { flags: seededFlags(3) });
   const { operations } = await runV3Faults(cluster, { seed: 3, clients: 3 }, async () => {
     for (const member of [...cluster.members, ...cluster.members, ...cluster.members])
       await cluster.restart(member);
@@ -52,7 +52,7 @@ test.concurrent("a node with a full disk stops with a clear error, and catches u
   const [lab, [node]] = openLab(context, both(quorateNode, smallDisks));
   // The first log segment preallocates 64 MB, so it is a snapshot or the database that runs out of space.
   const disk = await openSmallDisk(lab, "90m");
-  const cluster = await Cluster.found(lab, [node, node, node], { flags: flagsOf, disk });
+  const cluster = await Cluster.found(lab, [node, node, node], { flags: seededFlags(4), disk });
   await runV3Faults(cluster, { seed: 4, clients: 3 }, async () => {
     const [full, ...others] = cluster.members;
     if (full === undefined) throw new Error("an empty cluster");

@@ -24,13 +24,15 @@ export type Step =
   | { readonly type: "logIn"; readonly user: string; readonly password: string }
   | { readonly type: "watch"; readonly create: WatchCreateRequest; readonly user: string | undefined }
   /** Precedes any step that could keep a watch from reading its history. */
-  | { readonly type: "endWatches" };
+  | { readonly type: "endWatches" }
+  /** Restarts the server under test alone, which must not change any response. */
+  | { readonly type: "restart"; readonly afterMs: number; readonly signal: "SIGKILL" | "SIGTERM" };
 
 export class Generator {
   readonly #random: Random;
   #revision = 1;
   #compacted = 0;
-  #authSteps: Step[] = [];
+  #planned: Step[] = [];
   /** Auth is enabled, so requests carry a user. */
   #isGuarded = false;
   /**
@@ -55,13 +57,13 @@ export class Generator {
   }
 
   next(): Step {
-    const planned = this.#authSteps.shift();
+    const planned = this.#planned.shift();
     if (planned !== undefined) return planned;
     if (this.#untilTurn-- <= 0) {
       this.#untilTurn = 100 + this.#random.below(150);
-      this.#authSteps = this.#isGuarded ? this.#disableAuthSteps() : this.#enableAuthSteps();
+      this.#planned = this.#isGuarded ? this.#disableAuthSteps() : this.#enableAuthSteps();
       this.#isGuarded = !this.#isGuarded;
-      return this.#authSteps.shift() ?? { type: "endWatches" };
+      return this.#planned.shift() ?? { type: "endWatches" };
     }
     const kind = this.#random.below(100);
     if (kind < 26) return this.#put();
@@ -267,8 +269,24 @@ export class Generator {
     const request = this.#asked(
       ask("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
     );
-    this.#authSteps.push(request);
+    this.#planned.push(request);
+    // A restart would log the users out.
+    if (!physical && !this.#isGuarded) this.#planned.push(...this.#restartSteps());
     return { type: "endWatches" };
+  }
+
+  /** Interrupts a compaction that may still be running, and then compares all keys and their hash. */
+  #restartSteps(): Step[] {
+    const everything = { key: bytes("\0"), rangeEnd: bytes("\0") };
+    return [
+      {
+        type: "restart",
+        afterMs: this.#random.below(20),
+        signal: this.#pick(["SIGKILL", "SIGTERM"] as const),
+      },
+      this.#asked(ask("range", rpc.encodeRangeRequest, rpc.newRangeRequest(everything))),
+      this.#asked(ask("hashKv", rpc.encodeHashKVRequest, { revision: this.#revision })),
+    ];
   }
 
   /** Alarms are not used with auth, because an alarm disables auth in a real etcd. */
@@ -285,9 +303,9 @@ export class Generator {
     if (this.#isGuarded || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
     this.#untilTurn = Math.max(this.#untilTurn, 20);
     // A full cluster rejects writes until the alarm is disarmed.
-    this.#authSteps.push(one(rpc.AlarmAction.get));
-    for (let left = this.#random.below(8); left > 0; left--) this.#authSteps.push(this.#put());
-    this.#authSteps.push(one(rpc.AlarmAction.deactivate), one(rpc.AlarmAction.deactivate));
+    this.#planned.push(one(rpc.AlarmAction.get));
+    for (let left = this.#random.below(8); left > 0; left--) this.#planned.push(this.#put());
+    this.#planned.push(one(rpc.AlarmAction.deactivate), one(rpc.AlarmAction.deactivate));
     return one(rpc.AlarmAction.activate);
   }
 

@@ -4,7 +4,12 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { unreachable } from "#lib/assert.ts";
-import { encodeHashKVRequest, newWatchRequest } from "#wire/proto/gen/rpc.ts";
+import {
+  decodeCompactionRequest,
+  encodeHashKVRequest,
+  type HashKVResponse,
+  newWatchRequest,
+} from "#wire/proto/gen/rpc.ts";
 import { comparable, revisionOf, told } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
 import { ask, shown } from "./rpcs.ts";
@@ -22,6 +27,7 @@ const SHRINKS_MAX = 40;
 
 export interface Pair {
   readonly servers: readonly [reference: Server, subject: Server];
+  restartSubject(signal: NodeJS.Signals): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -37,12 +43,12 @@ export class DifferenceError extends Error {
 }
 
 /**
- * @param servers Two new, empty single-member clusters. The first is the reference.
+ * @param pair Two new, empty single-member clusters. The first is the reference.
  * @param tampered Alters the second server's requests, to test the comparison.
  * @returns the number of compared responses. @throws DifferenceError at the first difference.
  */
 export async function runGenerated(
-  servers: Pair["servers"],
+  pair: Pair,
   {
     seed,
     requests,
@@ -51,7 +57,7 @@ export async function runGenerated(
   tampered: (step: Step) => Step = (step) => step,
 ): Promise<number> {
   const generator = new Generator(seed, hasKeysOnly);
-  const lockstep = new Lockstep(servers, tampered);
+  const lockstep = new Lockstep(pair, tampered);
   try {
     for (let sent = 0; sent < requests; sent++) {
       const revision = await lockstep.take(generator.next());
@@ -85,7 +91,7 @@ async function replay(
   open: () => Promise<Pair>,
 ): Promise<DifferenceError | undefined> {
   const pair = await open();
-  const lockstep = new Lockstep(pair.servers, (step) => step);
+  const lockstep = new Lockstep(pair, (step) => step);
   try {
     for (const step of steps) await lockstep.take(step);
     await lockstep.finish();
@@ -99,7 +105,7 @@ async function replay(
   }
 }
 
-type Asked = Exclude<Step, { type: "watch" | "endWatches" }>;
+type Asked = Exclude<Step, { type: "watch" | "endWatches" | "restart" }>;
 
 interface OpenWatch {
   readonly text: string;
@@ -107,14 +113,17 @@ interface OpenWatch {
 }
 
 class Lockstep {
-  readonly #servers: Pair["servers"];
+  readonly #pair: Pair;
   readonly #tampered: (step: Step) => Step;
   readonly #steps: Step[] = [];
   #watches: OpenWatch[] = [];
+  #compactRevision = -1;
+  /** The compact revision at the subject's last restart. It has forgotten the hashes of the compactions up to there. */
+  #restartedAt = -1;
   compared = 0;
 
-  constructor(servers: Pair["servers"], tampered: (step: Step) => Step) {
-    this.#servers = servers;
+  constructor(pair: Pair, tampered: (step: Step) => Step) {
+    this.#pair = pair;
     this.#tampered = tampered;
   }
 
@@ -125,12 +134,15 @@ class Lockstep {
       case "ask":
       case "logIn": {
         const rpc = step.type === "ask" ? step.ask.rpc : "authenticate";
-        const [left, right] = await (rpc === "hashKv" ? this.#settled(step) : this.#both(step));
+        const [left, right] = await (rpc === "hashKv" ? this.#hashes(step) : this.#both(step));
+        if (rpc === "hashKv" && this.#isForgotten(left)) return revisionOf(left);
         this.#compare(describe(step), comparable(left, rpc), comparable(right, rpc));
+        if (step.type === "ask" && rpc === "compact" && left.type === "answered")
+          this.#compactRevision = decodeCompactionRequest(step.ask.message).revision;
         return revisionOf(left);
       }
       case "watch": {
-        const [left, right] = this.#servers;
+        const [left, right] = this.#pair.servers;
         const pair = [left.watch(step.user), right.watch(step.user)] as const;
         for (const watches of pair) watches.send(newWatchRequest({ createRequest: step.create }));
         this.#watches.push({ text: describe(step), pair });
@@ -141,13 +153,18 @@ class Lockstep {
       case "endWatches":
         await this.#endWatches();
         return undefined;
+      case "restart":
+        await pause(step.afterMs);
+        await this.#pair.restartSubject(step.signal);
+        this.#restartedAt = this.#compactRevision;
+        return undefined;
       default:
         return unreachable(step);
     }
   }
 
   async #both(step: Asked): Promise<readonly [Answer, Answer]> {
-    const [left, right] = this.#servers;
+    const [left, right] = this.#pair.servers;
     const tampered = this.#tampered(step);
     const send = async (server: Server, one: Step): Promise<Answer> => {
       if (one.type === "ask") return server.ask(one.ask);
@@ -157,14 +174,22 @@ class Lockstep {
     return Promise.all([send(left, step), send(right, tampered)]);
   }
 
-  /** A compaction continues after its response, and stores a hash when it finishes. */
-  async #settled(step: Asked): Promise<readonly [Answer, Answer]> {
+  /**
+   * A compaction stores its hash some time after its response, so this waits until both servers hash the same span of
+   * revisions. It never waits for the hashes themselves to agree, because they must not depend on progress.
+   */
+  async #hashes(step: Asked): Promise<readonly [Answer, Answer]> {
     for (let tries = 1; ; tries++) {
       const [left, right] = await this.#both(step);
-      const isEqual = comparable(left, "hashKv") === comparable(right, "hashKv");
-      if (isEqual || tries === HASH_TRIES) return [left, right];
+      const isSameSpan = hashedFrom(left) === hashedFrom(right);
+      if (isSameSpan || this.#isForgotten(left) || tries === HASH_TRIES) return [left, right];
       await pause(HASH_PAUSE_MS);
     }
+  }
+
+  /** Whether this is the stored hash of a compaction before the subject's last restart. etcd forgets those too. */
+  #isForgotten(hash: Answer): boolean {
+    return (hashedFrom(hash) ?? Number.POSITIVE_INFINITY) < this.#restartedAt;
   }
 
   /** Compares the watches and the whole history. */
@@ -196,6 +221,11 @@ class Lockstep {
   }
 }
 
+/** Returns the compact revision of a response to HashKV, or undefined for an error. */
+function hashedFrom(answer: Answer): number | undefined {
+  return answer.type === "answered" ? (answer.message as HashKVResponse).compactRevision : undefined;
+}
+
 /** Waits until both sides are equal and complete, or the time runs out. */
 async function eventuallyEqual(
   [left, right]: readonly [Watches, Watches],
@@ -218,6 +248,8 @@ function describe(step: Step): string {
       return `watch${step.user === undefined ? "" : ` by ${step.user}`} ${shown(step.create)}`;
     case "endWatches":
       return "compare the watches";
+    case "restart":
+      return `restart the second server with ${step.signal} after ${step.afterMs} ms`;
     default:
       return unreachable(step);
   }

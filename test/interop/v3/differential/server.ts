@@ -42,6 +42,15 @@ export class Server {
     });
   }
 
+  /** Waits until the connection is up again after a restart. */
+  connected(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#client.waitForReady(Date.now() + ANSWER_TIMEOUT_MS, (error) =>
+        error ? reject(error) : resolve(),
+      );
+    });
+  }
+
   async ask({ rpc, message, user }: Ask): Promise<Answer> {
     const { path, decode } = RPCS[rpc];
     return new Promise((resolve) => {

@@ -13,9 +13,9 @@ import { openPair } from "./servers.ts";
 
 test("the v3 differential test detects a planted wrong value", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const { servers } = await openPair(lab, [etcd, etcd]);
+  const pair = await openPair(lab, [etcd, etcd], 2);
   let puts = 0;
-  const failure = await runGenerated(servers, { seed: 2, requests: 500 }, (step) => {
+  const failure = await runGenerated(pair, { seed: 2, requests: 500 }, (step) => {
     if (step.type !== "ask" || step.ask.rpc !== "put" || ++puts !== 20) return step;
     return {
       ...step,
@@ -31,8 +31,8 @@ test("the v3 differential test detects a planted wrong value", async (context) =
 
 test.for([1, 2, 3])("quorate answers v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const { servers } = await openPair(lab, [etcd, node]);
-  expect(await runGenerated(servers, { seed, requests: 800 })).toBeGreaterThan(700);
+  const pair = await openPair(lab, [etcd, node], seed);
+  expect(await runGenerated(pair, { seed, requests: 800 })).toBeGreaterThan(700);
 });
 
 test.for([
@@ -41,10 +41,10 @@ test.for([
 ] as const)("quorate answers generated v3 requests as etcd %s does", async ([minor, found], context) => {
   const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
   for (const seed of [1, 2, 3]) {
-    const pair = await openPair(lab, kinds);
+    const pair = await openPair(lab, kinds, seed);
     // etcd 3.7 omits the lease from a response with only keys.
     const options = { seed, requests: 800, hasKeysOnly: minor !== "3.7" };
-    expect(await runGenerated(pair.servers, options)).toBeGreaterThan(700);
+    expect(await runGenerated(pair, options)).toBeGreaterThan(700);
     await pair.close();
   }
 });
