@@ -12,7 +12,7 @@ export const SNAPSHOT_COUNT = 300;
 
 /** Returns `flagsOf` together with the batch sizes that the seed draws. */
 export function seededFlags(seed: number): (kind: EtcdBinaries) => readonly string[] {
-  return (kind) => [...flagsOf(kind), ...drawBatchFlags(kind, seed)];
+  return (kind) => [...flagsOf(kind), ...drawBatchFlags(kind, seed, "300ms")];
 }
 
 export function flagsOf(kind: EtcdBinaries): readonly string[] {

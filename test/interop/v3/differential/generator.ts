@@ -263,9 +263,9 @@ export class Generator {
   #compaction(): Step {
     const revision = this.#random.chance(0.2)
       ? this.#aRevision()
-      : Math.max(this.#compacted, this.#revision - this.#random.below(60));
+      : Math.max(this.#compacted, this.#revision - this.#random.below(this.#random.chance(0.7) ? 5 : 60));
     if (revision <= this.#revision) this.#compacted = Math.max(this.#compacted, revision);
-    const physical = this.#random.chance(0.5);
+    const physical = this.#random.chance(0.3);
     const request = this.#asked(
       ask("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
     );
@@ -281,7 +281,7 @@ export class Generator {
     return [
       {
         type: "restart",
-        afterMs: this.#random.below(20),
+        afterMs: this.#random.below(100),
         signal: this.#pick(["SIGKILL", "SIGTERM"] as const),
       },
       this.#asked(ask("range", rpc.encodeRangeRequest, rpc.newRangeRequest(everything))),

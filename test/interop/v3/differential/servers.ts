@@ -26,7 +26,7 @@ export async function openPair(
         "--initial-cluster",
         `m=http://127.0.0.1:${peerPort}`,
         ...FLAGS,
-        ...drawBatchFlags(kind, seed),
+        ...drawBatchFlags(kind, seed, "20ms"),
       ];
       // Ports are reused, so they cannot name the directory.
       const dataDir = mkdtempSync(join(lab.dir, "m-"));
