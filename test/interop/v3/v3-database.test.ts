@@ -17,6 +17,7 @@ import {
   quorateNode,
 } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { maintenanceHash } from "#test/support/lab/maintenance.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -343,4 +344,48 @@ test("a full disk stops the database without losing durable data", async (contex
   expect(opened).toBeGreaterThanOrEqual(durable);
   await again.says(/durable/);
   await again.stop("SIGKILL");
+});
+
+test("deleted keys stay deleted after a restart and in a snapshot from the middle of a compaction", async (context) => {
+  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const peerPort = await freePort();
+  const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
+  // The batches have their default size. The pauses keep the compaction running until the node is stopped.
+  const slow = [...flags, "--compaction-sleep-interval=1s"];
+  const member = await startMember(lab, quorate, { name: "alone", peerPort, flags: slow });
+  await member.program.says(READY);
+  const history = new History(lab, etcd, member);
+  const puts = Array.from({ length: 128 }, (_, at) => ({ request_put: { key: btoa(`key${at}`) } }));
+  const body = JSON.stringify({ success: puts });
+  for (let round = 0; round < 301; round += 1) {
+    const response = await fetch(`${member.clientUrl}/v3/kv/txn`, { method: "POST", body });
+    expect(await response.text()).toContain('"succeeded":true');
+  }
+  await history.ask("del", "--prefix", "key");
+  await history.ask("put", "other", "1");
+  await history.ask("compact", `${await history.revision()}`);
+  await history.ask("put", "other", "2");
+  const revision = await history.revision();
+  await eventually("the compaction has removed a batch", async () => {
+    const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
+    return /^etcd_debugging_mvcc_db_compaction_keys_total [1-9]/m.test(metrics) || undefined;
+  });
+  const hash = await history.hashKv(revision);
+  const file = await history.save("snapshot");
+  await member.program.stop("SIGTERM");
+  expect(member.program.output).not.toContain("finished scheduled compaction");
+
+  const expectSameKeys = async (started: Member): Promise<void> => {
+    await started.program.says(READY);
+    await started.program.says(/finished scheduled compaction/);
+    const after = new History(lab, etcd, started);
+    expect(await after.ask("get", "", "--from-key", "--keys-only")).toBe("other");
+    expect(await after.hashKv(revision)).toEqual(hash);
+    await started.program.stop();
+  };
+  await expectSameKeys(await startAgain(lab, quorate, member, { flags }));
+  const dataDir = join(lab.dir, "restored");
+  const own = ["--initial-advertise-peer-urls", member.peerUrl, "--name", "alone"];
+  await history.ask("snapshot", "restore", file, "--data-dir", dataDir, ...own, ...flags);
+  await expectSameKeys(await startAgain(lab, etcd, member, { flags, dataDir }));
 });
