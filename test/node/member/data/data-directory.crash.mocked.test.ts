@@ -138,12 +138,13 @@ test("defragmenting a running member loses nothing at any step", async () => {
 });
 
 test("a large transaction is stored completely or not at all", async () => {
-  await crashRunning(async (member) => {
+  const steps = await crashRunning(async (member) => {
     // The changes reach the database's writer in several chunks.
     const puts = ["a", "b", "c"].map((key) => putOp(key, key.repeat(150_000)));
     await member.write({ txn: txnOf(puts) }, { deleteRange: deleteOf("a", "d") });
     await member.machine.backend.makeDurable();
   });
+  expect(steps).toMatch(/changed .*sqlite-wal/);
 });
 
 test("the first start of a member can be cut short at any step", async () => {
@@ -201,7 +202,7 @@ test("an exported snapshot is complete as soon as it has its name", async () => 
 });
 
 /** Creates a data directory in steps. It must hold all the data, or else be seen not to be a member's. */
-async function crashCreating(
+async function expectAllOrNothing(
   expected: V3State,
   create: (dataDir: string) => Promise<unknown>,
   ...flags: string[]
@@ -231,7 +232,7 @@ test("a restore that is cut short never starts with part of the data", async () 
   const { snap, member } = await startMember();
   await member.close();
   const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
-  await crashCreating(member.model.state, (dataDir) => {
+  await expectAllOrNothing(member.model.state, (dataDir) => {
     const walDir = join(dataDir, "member/wal");
     return restoreMember({ path, founded: CLUSTER, name: "default", dataDir, walDir, bumpTo: undefined });
   });
@@ -241,7 +242,7 @@ test("a copy by `ctl backup` that is cut short never starts with part of the dat
   const { dataDir, member } = await startMember();
   await member.close();
   const from = dataPaths({ dataDir, walDir: "" });
-  await crashCreating(
+  await expectAllOrNothing(
     member.model.state,
     (backupDir) => copyMember(from, dataPaths({ dataDir: backupDir, walDir: "" })),
     "--force-new-cluster",

@@ -111,7 +111,7 @@ export class V3Model {
       keys: this.#keys.all(revision).map(describeKey),
       oldestKeys: this.#keys.all(oldest).map(describeKey),
       events: everything.revisions(oldest).map(({ main, value }) => describeEvent(main, value)),
-      leases: [...this.#leases].map((id) => `${id}: ${this.#findKeys(id)}`).toSorted(),
+      leases: [...this.#leases].map((id) => `${id}: ${this.#findKeys(id).join(" ")}`).toSorted(),
       hashes: [oldest, revision].map((at) => hashKvOf(everything, at, compactRevision)),
     };
   }
@@ -134,7 +134,7 @@ export async function readState({ kv, lessor, backend }: V3Machine): Promise<V3S
       oldestKeys: listKeys(oldest),
       events: [...kv.changesSince(oldest)].map(({ main, stored }) => describeEvent(main, stored)),
       leases: runToEnd(lessor.list())
-        .map((id) => `${id}: ${lessor.keysOf(id)?.toSorted()}`)
+        .map((id) => `${id}: ${lessor.keysOf(id)?.toSorted().join(" ")}`)
         .toSorted(),
       hashes: [await view.hashKv(oldest, compactRevision), await view.hashKv(revision, compactRevision)],
     };
