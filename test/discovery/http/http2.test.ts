@@ -32,6 +32,11 @@ const resetsIn = (wire: Wire): (readonly [stream: number, code: number])[] =>
   framesFrom(wire)
     .filter(({ type }) => type === FRAME.rstStream)
     .map(({ stream, payload }) => [stream, payload.readUInt32BE()]);
+/** Returns the last stream and error code of every GOAWAY. */
+const readGoaways = (wire: Wire): (readonly [stream: number, code: number])[] =>
+  framesFrom(wire)
+    .filter(({ type }) => type === FRAME.goaway)
+    .map(({ payload }) => [payload.readUInt32BE(), payload.readUInt32BE(4)]);
 const openedWith = Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0)]);
 
 test("one HTTP/2 connection creates a token, registers a member and reads the status", async () => {
@@ -85,12 +90,14 @@ test.each([
   ["an invalid authority", { ":authority": "a b" }],
   ["an invalid host", { host: "q/../x" }],
   ["an absolute URL as its path", { ":authority": "q", ":path": "http://q/version" }],
-])("a request with %s is reset with PROTOCOL_ERROR", async (_what, request) => {
+])("a request with %s is rejected with PROTOCOL_ERROR", async (_what, request) => {
   const wire = await (await openServer()).connect();
   const whole = { ":method": "GET", ":scheme": "http", ":path": "/version", ...request };
   wire.socket.write(openedWith);
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(whole)));
-  await expect.poll(() => resetsIn(wire), { interval: 2 }).toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
+  // These versions of nghttp2 end the whole connection instead of the stream. conda-forge's Node uses one of them.
+  const readErrors = /^1\.6[78]\./.test(process.versions["nghttp2"] ?? "") ? readGoaways : resetsIn;
+  await expect.poll(() => readErrors(wire), { interval: 2 }).toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
 });
 
 test.each([
