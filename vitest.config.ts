@@ -18,7 +18,7 @@ const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test
 const ALONE = [
   "test/system/{attacks,browser}/*.test.ts",
   "test/system/documents/{install,readme,server,workstation}.test.ts",
-  "test/system/package.test.ts",
+  "test/system/{fresh-clone,package}.test.ts",
 ];
 
 /** The service's tests that depend on the store. They run a second time with the registry in etcd, but not in the quick tier. */

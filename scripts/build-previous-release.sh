@@ -13,5 +13,7 @@ mkdir -p $target
 git archive $commit | tar -x -C $target
 cd $target
 npm ci --no-audit --no-fund --loglevel=error
+# These packages are only for tests. A variable, unlike the flag, does not disturb versions that have no test builds.
+export PACKAGE_TEST_BUILD=true
 for format in deb archive; do npm run --silent package -- --only $format --compression 0; done
 touch built-$commit

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { UsageError } from "#lib/errors.ts";
-import { choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
+import { boolean, choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import { VERSION } from "#lib/version.ts";
 import { writeArchive } from "./package/archive.ts";
@@ -11,10 +11,15 @@ import { writeDeb } from "./package/deb.ts";
 import { ARCHITECTURE } from "./package/files.ts";
 import { writeImage } from "./package/image.ts";
 import { assembleImageRoot } from "./package/image-root.ts";
-import { assembleTree } from "./package/tree.ts";
+import { getOfficialNode, unpackOfficialNode } from "./package/official-node.ts";
+import { assembleTree, TEST_SUFFIX } from "./package/tree.ts";
 import { runMain } from "./run-main.ts";
 
-const { fetchNode } = createRequire(import.meta.url)("./setup/fetch-node.cjs") as { fetchNode: () => string };
+type Fetch = (stage: string) => Promise<string>;
+const require = createRequire(import.meta.url);
+const { fetchNpmCopy } = require("./setup/fetch-node.cjs") as { fetchNpmCopy: Fetch };
+const { withLock } = require("./setup/lock.cjs") as { withLock: (work: Fetch) => Promise<string> };
+const { exitWithError } = require("./setup/run.cjs") as { exitWithError: (error: unknown) => never };
 
 const PREFIX = "PACKAGE_";
 const FLAGS = {
@@ -26,7 +31,8 @@ const FLAGS = {
     ),
     output: text("The folder for the packages", "release", "DIR"),
     compression: integer("The gzip level; 0 is fastest", 6, 0, 9),
-    "node-folder": text("A Node installation to include instead of the pinned Node", "", "DIR"),
+    "node-archive": text("A copy of the official Node archive, to use instead of downloading it", "", "FILE"),
+    "test-build": boolean(`Include a third party's copy of Node, and add ${TEST_SUFFIX} to the version`),
   },
 } as const;
 
@@ -39,7 +45,9 @@ async function main(argv: readonly string[]): Promise<number> {
     return 0;
   }
   refuseArguments(rest);
-  const { only, output, compression, nodeFolder } = values;
+  const { only, output, compression, nodeArchive, testBuild } = values;
+  if (testBuild && nodeArchive !== "")
+    throw new UsageError("a test build does not use --node-archive; leave out one of the two flags");
   if (process.platform !== "linux")
     throw new UsageError(`cannot package on ${process.platform}; use Linux, npm pack or the Dockerfile`);
   if (only !== "archive" && !existsSync("/etc/debian_version"))
@@ -49,12 +57,17 @@ async function main(argv: readonly string[]): Promise<number> {
   mkdirSync(output, { recursive: true });
   const stage = mkdtempSync(resolve(output, ".stage-"));
   process.on("exit", () => rmSync(stage, { recursive: true }));
-  const tree = await assembleTree(join(stage, "tree"), VERSION, nodeFolder === "" ? fetchNode() : nodeFolder);
+  // The version is in every file name, folder, tag and log, so a test build cannot be mistaken for a release.
+  const version = testBuild ? VERSION + TEST_SUFFIX : VERSION;
+  const nodeFolder = testBuild
+    ? await withLock(fetchNpmCopy).catch(exitWithError)
+    : await unpackOfficialNode(getOfficialNode(`linux-${process.arch}`), nodeArchive, join(stage, "node"));
+  const tree = await assembleTree(join(stage, "tree"), version, nodeFolder);
   if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
   for (const [format, name, write] of [
-    ["archive", `quorate-${VERSION}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
-    ["deb", `quorate_${VERSION}_${ARCHITECTURE}.deb`, writeDeb],
-    ["image", `quorate-${VERSION}-image-${ARCHITECTURE}.tar`, writeImage],
+    ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
+    ["deb", `quorate_${version}_${ARCHITECTURE}.deb`, writeDeb],
+    ["image", `quorate-${version}-image-${ARCHITECTURE}.tar`, writeImage],
   ] as const) {
     if (only !== "all" && only !== format) continue;
     const file = cleared(join(output, name));

@@ -2,33 +2,29 @@
 // so it must work under Node 18.
 "use strict";
 const { spawn } = require("node:child_process");
-const { existsSync } = require("node:fs");
 const path = require("node:path");
-const { chooseNode, linkNode } = require("./setup/choose-node.cjs");
-const { install, isInstalled } = require("./setup/install.cjs");
-const { ROOT, fail, run, step } = require("./setup/run.cjs");
+const { ROOT, exitWithError } = require("./setup/run.cjs");
+const { setUp } = require("./setup/set-up.cjs");
 
-const node = chooseNode();
 const [file, ...rest] = process.argv.slice(2);
-const isFresh = !isInstalled();
-if (isFresh) install(node);
-// Programs that import quorate need the build. If it fails, bin/quorate still runs the sources. The tests always build.
-if (file !== "scripts/test.ts" && (isFresh || !existsSync(path.join(ROOT, "dist/index.d.ts"))))
-  step("building quorate", () => run(node, ["scripts/build.ts"]));
-linkNode(node);
 
-const args = [path.join(ROOT, file), ...rest];
-// Without its third argument, execve drops the whole environment under Node 22.
-if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);
+function start(node) {
+  const args = [path.join(ROOT, file), ...rest];
+  // Without its third argument, execve drops the whole environment under Node 22.
+  if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);
 
-// Node 18 and 20 cannot replace themselves, so they stay as the parent. The handlers come first, because a signal
-// right after the spawn would otherwise orphan the child.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"])
-  process.on(signal, () => child.kill(signal));
-const child = spawn(node, args, { stdio: "inherit" });
-child.on("error", (error) => fail(`cannot start ${node}: ${error.message}`));
-child.on("exit", (code, signal) => {
-  if (signal === null) process.exit(code);
-  process.removeAllListeners(signal);
-  process.kill(process.pid, signal);
-});
+  // Node 18 and 20 cannot replace themselves, so they stay as the parent. The handlers come first, because a signal
+  // right after the spawn would otherwise orphan the child.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2"])
+    process.on(signal, () => child.kill(signal));
+  const child = spawn(node, args, { stdio: "inherit" });
+  child.on("error", (error) => exitWithError(new Error(`cannot start ${node}: ${error.message}`)));
+  child.on("exit", (code, signal) => {
+    if (signal === null) process.exit(code);
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  });
+}
+
+// The tests always build.
+setUp({ needsBuild: file !== "scripts/test.ts" }).then(start, exitWithError);

@@ -29,6 +29,7 @@ jobs:
       - name: Check that the tag names the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
+      # Downloads the official Node, and fails unless it has the pinned hash.
       - run: npm run package
       - if: runner.arch == 'X64'
         run: npm pack --pack-destination release

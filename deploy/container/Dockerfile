@@ -1,14 +1,14 @@
 # One image for all quorate commands. By default it runs the discovery service. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
-# `npm run package` writes the same image with the pinned Node and without Docker.
+# `npm run package` writes the same image without Docker.
 # It reads its settings from the last stage of this file.
 
 FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-# The result contains the official image's Node, so the build downloads no other.
+# Like every release package, the result contains the official Node that scripts/setup/pinned-node.json names.
 RUN npm ci --no-audit --no-fund \
- && npm run package -- --only rootfs --node-folder /usr/local \
+ && npm run package -- --only rootfs \
  && install -d -o 10001 -g 10001 -m 700 release/rootfs/var/lib/quorate
 
 FROM scratch

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { must } from "#lib/assert.ts";
 import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
-import { binariesOf, CURRENT, installTree, type Tree } from "./tree.ts";
+import { binariesOf, CURRENT, describeNode, installTree, type Tree } from "./tree.ts";
 
 const TEMPLATES = join(import.meta.dirname, "debian");
 
@@ -32,7 +32,10 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
   write(join(stage, "usr/share/doc/quorate/copyright"), licenses.join("\n"));
 
   const values: Readonly<Record<string, string>> = {
-    VERSION: tree.version,
+    // Debian sorts "~" before everything else, so the release is an upgrade from its test build.
+    VERSION: tree.version.replace("-", "~"),
+    FOLDER: tree.version,
+    NODE: describeNode(tree.version),
     ARCHITECTURE,
     KIB: String(Number.parseInt(run("du", "-sk", stage), 10)),
     GLIBC: requiredGlibc(tree),

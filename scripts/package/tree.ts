@@ -15,6 +15,8 @@ export interface Tree {
 /** The place where `bin/quorate` looks for its Node. */
 export const RUNTIME = "node_modules/.bin/node";
 export const CURRENT = "/opt/quorate/current";
+/** Ends the version of packages whose Node is not an official build. */
+export const TEST_SUFFIX = "-test";
 
 const LOADABLE = /\.(?:[cm]?js|json|node)$/;
 /** Folders of dependencies that Node never loads, and binaries for other systems. */
@@ -42,9 +44,16 @@ export async function assembleTree(folder: string, version: string, nodeFolder: 
     .map((path) => licenseOf(join(root, path)))
     .filter((text) => !bundled.includes(text));
   const nodeVersion = run(join(folder, RUNTIME), "--version");
-  const node = `== Node ${nodeVersion}\n\n${readFileSync(join(nodeFolder, "LICENSE"), "utf8")}`;
+  const node = `== Node ${nodeVersion} (${describeNode(version)})\n\n${readFileSync(join(nodeFolder, "LICENSE"), "utf8")}`;
   write(join(folder, "THIRD-PARTY-LICENSES"), [bundled, ...copied, node].join("\n"));
   return { folder, version };
+}
+
+/** Says where the Node of this version's packages comes from. */
+export function describeNode(version: string): string {
+  return version.endsWith(TEST_SUFFIX)
+    ? "an unofficial copy; this is a test build, not for production"
+    : "the official build";
 }
 
 /** Puts the tree and the `quorate` command in a file system whose root is `target`. */

@@ -2,7 +2,7 @@
 "use strict";
 const fs = require("node:fs");
 const path = require("node:path");
-const { DOWNLOADS, fetchNode } = require("./fetch-node.cjs");
+const { DOWNLOADS, fetchNode, findFetchedNode } = require("./fetch-node.cjs");
 const { ROOT } = require("./run.cjs");
 
 /** Follows "engines" in package.json. Other versions cannot run TypeScript, or cannot serve WebSockets next to HTTP. */
@@ -13,10 +13,16 @@ function isSupported(version) {
 
 const isFetched = (node) => node.startsWith(DOWNLOADS + path.sep);
 
-/** Returns the path of the Node. A fetched Node is replaced when the pinned version changes. */
-function chooseNode() {
+/** Returns the path of the Node, or undefined if it must be fetched, as it must again when the pinned version changes. */
+function findNode() {
   if (isSupported(process.versions.node) && !isFetched(process.execPath)) return process.execPath;
-  return path.join(fetchNode(), "bin/node");
+  const folder = findFetchedNode();
+  return folder && path.join(folder, "bin/node");
+}
+
+/** Resolves to the path of the Node, and fetches it if necessary. `stage` is the empty folder of `withLock`. */
+async function chooseNode(stage) {
+  return findNode() ?? path.join(await fetchNode(stage), "bin/node");
 }
 
 /** Links a fetched Node where npm scripts and bin/quorate look first. The link lasts until the next `npm ci`. */
@@ -29,4 +35,4 @@ function linkNode(node) {
   fs.renameSync(`${link}.${process.pid}`, link);
 }
 
-module.exports = { chooseNode, isSupported, linkNode };
+module.exports = { chooseNode, findNode, isSupported, linkNode };

@@ -2,7 +2,7 @@
 "use strict";
 const { existsSync, readFileSync } = require("node:fs");
 const path = require("node:path");
-const { ROOT, fail, runNpm, step } = require("./run.cjs");
+const { ROOT, runNpm, step } = require("./run.cjs");
 
 /** Whether node_modules has each package of the lock file at its version. Optional packages may be absent. */
 function isInstalled() {
@@ -18,10 +18,10 @@ function isInstalled() {
 }
 
 /** Runs `npm ci` under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
-function install(node) {
+async function install(node) {
   const args = ["ci", "--include=dev", "--dry-run=false", "--global=false"];
-  if (!step("installing dependencies once (npm ci)", () => runNpm(node, args)))
-    fail("`npm ci` failed; fix the error above and try again");
+  if (!(await step("installing dependencies once (npm ci)", () => runNpm(node, args))))
+    throw new Error("`npm ci` failed; fix the error above and try again");
 }
 
 module.exports = { install, isInstalled };

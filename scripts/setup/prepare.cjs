@@ -5,19 +5,24 @@ const { existsSync, readdirSync } = require("node:fs");
 const path = require("node:path");
 const { chooseNode, isSupported, linkNode } = require("./choose-node.cjs");
 const { install } = require("./install.cjs");
-const { ROOT, fail, run } = require("./run.cjs");
+const { withLock } = require("./lock.cjs");
+const { ROOT, exitWithError, run } = require("./run.cjs");
 
-// npm sets this variable while it builds another project's Git dependency.
-if (process.env._PACOTE_NO_PREPARE_ && !isSupported(process.versions.node))
-  fail(`cannot be installed from Git under Node ${process.version}; install Node 24 or newer`);
+async function prepare(stage) {
+  // npm sets this variable while it builds another project's Git dependency.
+  if (process.env._PACOTE_NO_PREPARE_ && !isSupported(process.versions.node))
+    throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 24 or newer`);
 
-const node = chooseNode();
-// `npm install PATH` only links the folder, and installs none of its dependencies.
-if (!existsSync(path.join(ROOT, "node_modules"))) install(node);
-// After `npm ci --omit=dev` there is no bundler, and quorate runs from its sources.
-const bundler = path.join(ROOT, "node_modules/@rolldown");
-const canBuild = existsSync(bundler);
-// Under Node 18, npm has omitted the binaries of the bundler and the linter.
-if (canBuild && !readdirSync(bundler).some((name) => name.startsWith("binding-"))) install(node);
-linkNode(node);
-if (canBuild && !run(node, ["scripts/build.ts"])) process.exitCode = 1;
+  const node = await chooseNode(stage);
+  // `npm install PATH` only links the folder, and installs none of its dependencies.
+  if (!existsSync(path.join(ROOT, "node_modules"))) await install(node);
+  // After `npm ci --omit=dev` there is no bundler, and quorate runs from its sources.
+  const bundler = path.join(ROOT, "node_modules/@rolldown");
+  const canBuild = existsSync(bundler);
+  // Under Node 18, npm has omitted the binaries of the bundler and the linter.
+  if (canBuild && !readdirSync(bundler).some((name) => name.startsWith("binding-"))) await install(node);
+  linkNode(node);
+  if (canBuild && !(await run(node, ["scripts/build.ts"]))) process.exitCode = 1;
+}
+
+withLock(prepare).catch(exitWithError);

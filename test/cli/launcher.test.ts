@@ -61,7 +61,7 @@ test("bin/quorate becomes the program, so every signal reaches it", async () => 
   expect(Number(line.toString())).toBe(child.pid);
 });
 
-test("bin/quorate runs the build unless a source file is newer", async () => {
+test("bin/quorate runs the build unless it is incomplete or a source file is newer", async () => {
   write("src/main.ts", 'process.stdout.write("source")');
   write("dist/main.js", 'process.stdout.write("built")');
   const now = Date.now() / 1000;
@@ -70,6 +70,8 @@ test("bin/quorate runs the build unless a source file is newer", async () => {
     return (await run(launcher, [])).stdout;
   };
   for (const older of ["src", "package.json"]) utimesSync(join(folder, older), now, now - 60);
+  expect(await outputAt(now - 60)).toBe("source");
+  write("dist/index.d.ts", "");
   expect(await outputAt(now - 60)).toBe("built");
   expect(await outputAt(now + 60)).toBe("source");
 });
@@ -112,9 +114,12 @@ test.each(["8.17.0", "18.20.4", "20.19.0", "22.9.0", "22.17.1", "22.20.0", "23.1
   },
 );
 
-test("bin/quorate in a clone says how to fetch a newer Node", async () => {
-  write("src/main.ts", "");
-  expect((await run(launcher, [], withSystemNode("20.19.0"))).stderr).toContain("run `npm run prepare` in ");
+test("bin/quorate in a clone rejects a Node that is too old for the setup", async () => {
+  write("scripts/setup/set-up.cjs", "");
+  expect(await run(launcher, [], withSystemNode("16.20.2"))).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^quorate needs Node 18 or newer .* found v16.20.2: .*\n$/),
+  });
 });
 
 test("bin/quorate says in one line that there is no Node", async () => {

@@ -1,13 +1,22 @@
-/** A clone with the real setup scripts, an imitation of npm, and a pinned "Node" that wraps the running one. */
+/** A clone with the real setup scripts, imitations of npm and micromamba, and a pinned "Node" that wraps the running one. */
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type Outcome, ROOT, run } from "#test/cli/support/command.ts";
 
-/** Records its command in npm.log. `ON_PACK` is code that runs when half of the download is written. */
+/** Records its command in npm.log. `ON_CI` and `ON_PACK` are code that runs when half of the work is done. */
 const NPM = `
   const fs = require("node:fs");
   const [command, ...args] = process.argv.slice(2);
@@ -15,6 +24,8 @@ const NPM = `
   if (command === "ci") {
     fs.rmSync("node_modules", { recursive: true, force: true });
     fs.mkdirSync("node_modules/@rolldown/binding-any", { recursive: true });
+    console.log("added 1 package");
+    eval(process.env.ON_CI ?? "");
     fs.copyFileSync("package-lock.json", "node_modules/.package-lock.json");
   } else {
     const file = args[args.indexOf("--pack-destination") + 1] + "/node-any-99.0.0.tgz";
@@ -24,9 +35,25 @@ const NPM = `
     fs.appendFileSync(file, archive.subarray(100));
   }`;
 
+/** Records its arguments in micromamba.log. `ON_CREATE` is code that runs when the prefix has a Node, but is incomplete. */
+const MICROMAMBA = `
+  const fs = require("node:fs");
+  const args = process.argv.slice(2);
+  fs.appendFileSync("micromamba.log", args.join(" ") + "\\n");
+  const bin = args[args.indexOf("--prefix") + 1] + "/bin";
+  fs.mkdirSync(bin, { recursive: true });
+  const program = '#!/bin/sh\\nFETCHED=conda exec "' + process.execPath + '" "$@"';
+  for (const name of ["node", "openssl"]) fs.writeFileSync(bin + "/" + name, program, { mode: 0o755 });
+  console.log("Transaction starting");
+  eval(process.env.ON_CREATE ?? "");`;
+
+/** The PATH has no other programs of this machine, because it may have a real micromamba. */
+const PROGRAMS = ["find", "gzip", "readlink", "tar", "touch"];
+
 const BUILD = `
   const fs = require("node:fs");
   fs.mkdirSync("dist", { recursive: true });
+  fs.copyFileSync("src/main.ts", "dist/main.js");
   fs.writeFileSync("dist/index.d.ts", "");`;
 
 export class FakeClone {
@@ -35,18 +62,35 @@ export class FakeClone {
   /** @param systemVersion The version that the Node which runs the scripts pretends to be. */
   constructor(systemVersion: string) {
     onTestFinished(() => rmSync(this.folder, { recursive: true }));
-    for (const path of ["scripts/setup", "scripts/with-node.cjs"])
+    for (const path of ["bin", "scripts/setup", "scripts/with-node.cjs"])
       cpSync(join(ROOT, path), join(this.folder, path), { recursive: true });
     this.write("npm/npm-cli.js", NPM);
     this.write("package-lock.json", '{"packages":{"":{}}}');
     this.write("scripts/build.ts", BUILD);
-    this.write("main.ts", 'console.log(process.env.FETCHED ? "fetched" : "system");');
+    this.write("package.json", "{}");
+    this.write("src/main.ts", 'console.log(process.env.FETCHED ?? "system");');
     this.write(
       "pretend.cjs",
       `Object.defineProperty(process.versions, "node", { value: "${systemVersion}" });
       if (${Number.parseInt(systemVersion, 10)} < 22) delete process.execve;`,
     );
-    this.pinNode(`#!/bin/sh\nFETCHED=yes exec "${process.execPath}" "$@"\n`);
+    this.pinNode(`#!/bin/sh\nFETCHED=fetched exec "${process.execPath}" "$@"\n`);
+    this.write(
+      "path/node",
+      `#!/bin/sh
+      [ "$1" != --version ] || { echo v${systemVersion}; exit; }
+      exec "${process.execPath}" --require "${this.folder}/pretend.cjs" "$@"`,
+    );
+    symlinkSync("../npm/npm-cli.js", join(this.folder, "path/npm"));
+    const found = execFileSync("sh", ["-c", 'for name; do command -v "$name"; done', "sh", ...PROGRAMS]);
+    for (const file of found.toString().trim().split("\n"))
+      symlinkSync(file, join(this.folder, "path", basename(file)));
+  }
+
+  addMicromamba(): this {
+    this.write("micromamba.cjs", MICROMAMBA);
+    this.write("path/micromamba", `#!/bin/sh\nexec "${process.execPath}" micromamba.cjs "$@"`);
+    return this;
   }
 
   /** Serves and pins a package with this program as its Node. */
@@ -58,7 +102,7 @@ export class FakeClone {
       platform = `${process.platform}-${process.arch}`,
       integrity = `sha512-${hash("sha512", readFileSync(join(this.folder, "node.tgz")), "base64")}`,
     } = changes;
-    const pinned = { version: "99.0.0", platforms: { [platform]: { name: "node-any", integrity } } };
+    const pinned = { version: "99.0.0", npm: { [platform]: { name: "node-any", integrity } } };
     this.write("scripts/setup/pinned-node.json", JSON.stringify(pinned));
   }
 
@@ -72,20 +116,38 @@ export class FakeClone {
   }
 
   get npmCommands(): string[] {
-    return this.has("npm.log") ? readFileSync(join(this.folder, "npm.log"), "utf8").trim().split("\n") : [];
+    return this.#readLines("npm.log");
   }
 
-  /** Runs main.ts as `npm start` would. */
+  get micromambaCommands(): string[] {
+    return this.#readLines("micromamba.log");
+  }
+
+  /** Runs bin/quorate, without the variables that npm would set. */
+  launch(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<Outcome> {
+    const env = { PATH: join(this.folder, "path"), npm_execpath: "", ...options.env };
+    return run(join(this.folder, "bin/quorate"), args, { ...options, env });
+  }
+
+  /** Runs src/main.ts as `npm start` would. */
   start(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<Outcome> {
-    return this.#run("scripts/with-node.cjs", ["main.ts", ...args], options);
+    return this.#run("scripts/with-node.cjs", ["src/main.ts", ...args], options);
   }
 
   prepare(options: Parameters<typeof run>[2] = {}): Promise<Outcome> {
     return this.#run("scripts/setup/prepare.cjs", [], options);
   }
 
+  #readLines(file: string): string[] {
+    return this.has(file) ? readFileSync(join(this.folder, file), "utf8").trim().split("\n") : [];
+  }
+
   #run(script: string, args: readonly string[], options: Parameters<typeof run>[2]): Promise<Outcome> {
-    const env = { npm_execpath: join(this.folder, "npm/npm-cli.js"), ...options?.env };
+    const env = {
+      PATH: join(this.folder, "path"),
+      npm_execpath: join(this.folder, "npm/npm-cli.js"),
+      ...options?.env,
+    };
     const argv = ["--require", join(this.folder, "pretend.cjs"), join(this.folder, script), ...args];
     return run(process.execPath, argv, { ...options, env });
   }

@@ -1,5 +1,5 @@
 /** Builds the packages, and types sessions that are marked `on server` into a freshly booted one. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
@@ -17,10 +17,19 @@ export const INSTALL_PAGE = "docs/discovery/install.md";
 const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
+/** The documents name releases, but the tests install test builds, whose versions end in "-test". */
+function nameTestBuilds(text: string, folders: readonly string[]): string {
+  const files = folders.flatMap((folder) => readdirSync(folder));
+  const versions = files.flatMap((file) => /^quorate_(.+)-test_/.exec(file)?.[1] ?? []);
+  return text.replaceAll(/(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g, (each) =>
+    versions.includes(each) ? `${each}-test` : each,
+  );
+}
+
 /** Declares a test for each session. */
 export function typeOnServer(sessions: readonly ShellSession[], servers: Found<string>): void {
   const packages = shared(async (release) => {
-    const args = [join(ROOT, "scripts/package.ts"), "--compression=0", "--output=packages"];
+    const args = [join(ROOT, "scripts/package.ts"), "--test-build", "--compression=0", "--output=packages"];
     await release.ok(process.execPath, args, { patienceMs: LONG_PATIENCE_MS });
     return join(release.dir, "packages");
   });
@@ -34,8 +43,9 @@ export function typeOnServer(sessions: readonly ShellSession[], servers: Found<s
       const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy"), usr: "/usr" };
       const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
       const shell = new Shell(lab, place, {});
-      expect(await shell.run(SETUP)).toBe("");
-      const surprise = await typeStrictly(shell, text);
+      const folders = needsPrevious ? [mounts.release, PREVIOUS] : [mounts.release];
+      expect(await shell.run(nameTestBuilds(SETUP, folders))).toBe("");
+      const surprise = await typeStrictly(shell, nameTestBuilds(text, folders));
       if (surprise !== undefined) console.error(await shell.run("journalctl --lines 20 | cut -c -300"));
       expect(surprise).toBeUndefined();
     });

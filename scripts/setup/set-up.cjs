@@ -1,0 +1,33 @@
+// Gives a clone what it lacks: a Node that is new enough, the dependencies and the build. `bin/quorate` runs this file.
+"use strict";
+const { existsSync } = require("node:fs");
+const path = require("node:path");
+const { chooseNode, findNode, linkNode } = require("./choose-node.cjs");
+const { install, isInstalled } = require("./install.cjs");
+const { withLock } = require("./lock.cjs");
+const { ROOT, exitWithError, run, step } = require("./run.cjs");
+
+/** Resolves to the path of the Node to run under. A clone that lacks nothing is not locked, so it may be read-only. */
+async function setUp({ needsBuild }) {
+  const lacksBuild = () => needsBuild && !existsSync(path.join(ROOT, "dist/index.d.ts"));
+  const found = findNode();
+  if (found !== undefined && isInstalled() && !lacksBuild()) {
+    linkNode(found);
+    return found;
+  }
+  // Another process may do the work while this one waits, so everything is checked again.
+  return withLock(async (stage) => {
+    const node = await chooseNode(stage);
+    const isFresh = !isInstalled();
+    if (isFresh) await install(node);
+    // Programs that import quorate need the build. If it fails, bin/quorate still runs the sources.
+    if ((needsBuild && isFresh) || lacksBuild())
+      await step("building quorate", () => run(node, ["scripts/build.ts"]));
+    linkNode(node);
+    return node;
+  });
+}
+
+if (require.main === module) setUp({ needsBuild: true }).catch(exitWithError);
+
+module.exports = { setUp };
