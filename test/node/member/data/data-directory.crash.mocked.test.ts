@@ -201,12 +201,15 @@ test("an exported snapshot is complete as soon as it has its name", async () => 
   expect(await read(folder)).toEqual(member.model.state);
 });
 
-/** Creates a data directory in steps. It must hold all the data, or else be seen not to be a member's. */
-async function expectAllOrNothing(
+/**
+ * Creates a data directory in steps. It must hold all the data, or else be seen not to be a member's.
+ * @returns what a member shows that starts from the finished directory.
+ */
+async function crashCreating(
   expected: V3State,
   create: (dataDir: string) => Promise<unknown>,
   ...flags: string[]
-): Promise<void> {
+): Promise<V3State | "unfinished"> {
   const dataDir = temporaryFolder();
   const start = async (copy: string): Promise<V3State | "unfinished"> => {
     try {
@@ -225,26 +228,28 @@ async function expectAllOrNothing(
     model: () => ["unfinished" as const, expected],
     crashed: { "a start": start },
   });
-  expect(await start(dataDir)).toEqual(expected);
+  return start(dataDir);
 }
 
 test("a restore that is cut short never starts with part of the data", async () => {
   const { snap, member } = await startMember();
   await member.close();
   const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
-  await expectAllOrNothing(member.model.state, (dataDir) => {
+  const started = await crashCreating(member.model.state, (dataDir) => {
     const walDir = join(dataDir, "member/wal");
     return restoreMember({ path, founded: CLUSTER, name: "default", dataDir, walDir, bumpTo: undefined });
   });
+  expect(started).toEqual(member.model.state);
 });
 
 test("a copy by `ctl backup` that is cut short never starts with part of the data", async () => {
   const { dataDir, member } = await startMember();
   await member.close();
   const from = dataPaths({ dataDir, walDir: "" });
-  await expectAllOrNothing(
+  const started = await crashCreating(
     member.model.state,
     (backupDir) => copyMember(from, dataPaths({ dataDir: backupDir, walDir: "" })),
     "--force-new-cluster",
   );
+  expect(started).toEqual(member.model.state);
 });
