@@ -1,6 +1,7 @@
 /** Client addresses: X-Forwarded-For is read from the right while the proxies are trusted. */
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
+import { networkInterfaces } from "node:os";
 import { expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
@@ -78,4 +79,67 @@ test("X-Forwarded-For is honoured from a trusted proxy on the same machine", () 
 test("an overlong X-Forwarded-For chain is not followed to its start", () => {
   const chain = ["1.2.3.4", ...Array.from({ length: 40 }, () => "10.9.0.2")].join(", ");
   expect(addressOf(PROXIES, "10.9.0.1", chain)).toBe("10.9.0.2");
+});
+
+test.for([
+  ["127.0.0.1", { accept: "*/*", "x-via": "", viable: "" }, true],
+  ["::1", {}, true],
+  ["10.0.0.1", {}, false],
+  ["127.0.0.9", {}, false],
+  ["127.0.0.1", { accept: "*/*", "x-forwarded-for": "127.0.0.1" }, false],
+  ["127.0.0.1", { forwarded: "" }, false],
+  ["127.0.0.1", { "x-real-ip": "" }, false],
+  ["127.0.0.1", { via: "" }, false],
+] as const)(
+  "with a proxy at 127.0.0.9, a request from %s with the headers %j is local: %s",
+  ([socket, headers, isLocal]) => {
+    const request = { req: { url: "" }, env: connectionFrom(socket, headers) };
+    expect(new ClientAddresses(["127.0.0.9"]).isLocal(request)).toBe(isLocal);
+  },
+);
+
+test("a request without a socket has no address, and is not local", () => {
+  const clients = new ClientAddresses(PROXIES);
+  const request = { req: { url: "" }, env: undefined };
+  expect([clients.addressOf(request), clients.isLocal(request)]).toEqual(["", false]);
+});
+
+test("a socket that has closed and lost its addresses is not taken for the service's own machine", () => {
+  const incoming = { socket: {}, headers: {} } as IncomingMessage;
+  const clients = new ClientAddresses([]);
+  expect([
+    clients.addressOf({ env: { incoming } }),
+    clients.isLocal({ req: { url: "" }, env: { incoming } }),
+  ]).toEqual(["", false]);
+});
+
+test.for([
+  [PROXIES, "10.9.0.1", "1.2.3.4", "1.2.3.4"],
+  [PROXIES, "198.51.100.77", "198.51.100.77", undefined],
+  [[], "198.51.100.77", "198.51.100.77", undefined],
+  [[], "127.0.0.1", "127.0.0.1", undefined],
+] as const)(
+  "with the proxies %j, a call from %s has the client %s, and is forwarded for %s",
+  ([trusted, socket, client, forwarded]) => {
+    const clients = new ClientAddresses(trusted);
+    const chain = ["6.6.6.6", "1.2.3.4"];
+    const call = {
+      remoteAddress: `${socket}:1234`,
+      metadataAll: (name: string) => (name === "x-forwarded-for" ? chain : []),
+    };
+    const { incoming } = connectionFrom(socket, { "x-forwarded-for": chain.join() });
+    expect([
+      clients.addressOfCall(call),
+      clients.forwardedForCall(call),
+      clients.forwardedFor(incoming),
+    ]).toEqual([client, forwarded, forwarded]);
+  },
+);
+
+test("a call from an IPv6 address of this machine is recorded as 127.0.0.1", ({ skip }) => {
+  const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  skip(!addresses.some(({ address }) => address === "::1"), "this machine has no IPv6");
+  expect(new ClientAddresses([]).addressOfCall({ remoteAddress: "[::1]:1234", metadataAll: () => [] })).toBe(
+    "127.0.0.1",
+  );
 });

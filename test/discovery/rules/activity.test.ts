@@ -1,14 +1,19 @@
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   addCounts,
   addUptime,
   bucketsOf,
+  durationClassOf,
   HOUR_MS,
+  type Interval,
   joinIntervals,
+  medianMsOf,
   parseHour,
   parseUptime,
 } from "#discovery/rules/activity.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { NOW } from "../support/make.ts";
 
 const HOUR = { hour: 0, counts: { created: 1, refused: 0 }, bytes: 5 };
 const UPTIME = { since: 0, outages: [[1, 2]] };
@@ -87,4 +92,34 @@ test("an hour is a gap only if it has no record and lies wholly before the recor
     [22, { counts: {}, bytes: 20 }],
     [23, { counts: { created: 23 }, bytes: 23 }],
   ]);
+});
+
+test("overlapping outages are joined, and only the longest hundred of the last month are kept", () => {
+  const short = Array.from({ length: 150 }, (_, at): Interval => [NOW + at * 10, NOW + at * 10 + 1]);
+  const stored = { since: 1, outages: [[1, 9999] as const, [NOW - 900, NOW - 500] as const] };
+  const added = { since: 5, outages: [[NOW - 700, NOW - 100] as const, ...short] };
+  const { since, outages } = addUptime(stored, added, NOW);
+  expect([since, outages.length, outages[0]]).toEqual([1, 100, [NOW - 900, NOW - 100]]);
+});
+
+test("the median duration is within 5% of the exact one", () => {
+  fc.assert(
+    fc.property(fc.array(fc.integer({ min: 1000, max: 400 * HOUR_MS }), { minLength: 1 }), (all) => {
+      const exact = all.toSorted((a, b) => a - b)[Math.ceil(all.length / 2) - 1] ?? 0;
+      const median = medianMsOf(addCounts(all.map((ms) => ({ [durationClassOf(ms)]: 1 })))) ?? 0;
+      expect(Math.abs(median / exact - 1)).toBeLessThan(0.05);
+    }),
+  );
+});
+
+test("a damaged record is ignored or yields only numbers", () => {
+  const field = fc.oneof(fc.jsonValue(), fc.nat());
+  const record = fc.record({ hour: field, counts: field, bytes: field, since: field, outages: field });
+  fc.assert(
+    fc.property(record, (value) => {
+      const [hour, uptime] = [parseHour(JSON.stringify(value)), parseUptime(JSON.stringify(value))];
+      const numbers = [...Object.values(hour?.counts ?? {}), ...(uptime?.outages.flat() ?? [])];
+      expect(numbers.filter((it) => typeof it !== "number")).toEqual([]);
+    }),
+  );
 });

@@ -406,6 +406,13 @@ describe("a new registration", () => {
     expect(register(one, request(2, { discoveryUrls: [] })).member.discoveryUrl).toBe(`${BASE_URL}/${TOKEN}`);
   });
 
+  test.each([
+    [BASE_URL, `${BASE_URL}/${TOKEN}`],
+    [BASE_URL.slice(0, -1), undefined],
+  ])("with --public-url %s records the discovery URL %s", (publicUrl, recorded) => {
+    expect(register(newCluster(3), request(1, { publicUrl })).member.discoveryUrl).toBe(recorded);
+  });
+
   test("is accepted if its id matches no known spelling of the discovery URL", () => {
     expect(register(one, request(2, { id: "beef" as MemberId })).member.discoveryUrl).toBeUndefined();
   });

@@ -169,3 +169,13 @@ test("an IPv6 address with a second zone is rejected, so that it cannot carry un
     "neither a name nor an address",
   );
 });
+
+test.for(["[::g]", "[fe80::1%eth0]", "[fe80::1%25]", "[fe80::1%25$a]", "[fe80::1%25a$]"])(
+  "the IPv6 host %s is rejected",
+  (host) => expect(refusalOf(() => parsePeerUrl(`http://${host}:2380`)).code).toBe("value_malformed"),
+);
+
+test("an IPv6 host keeps its zone, so one address on two links is two hosts", () => {
+  const hosts = ["[FE80::1%25eth0]", "[FE80::1]"].map((host) => parsePeerUrl(`http://${host}:2380`).host);
+  expect(hosts).toEqual(["fe80::1%eth0", "fe80::1"]);
+});

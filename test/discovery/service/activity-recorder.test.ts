@@ -1,19 +1,13 @@
 /** The figures behind the overview and the status page, with each store. */
-import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StoreError, UNREACHABLE } from "#discovery/registry/store.ts";
 import {
   addCounts,
-  addUptime,
   bucketsOf,
   type Counts,
   durationClassOf,
   HOUR_MS,
   HOURS_MAX,
-  type Interval,
-  medianMsOf,
-  parseHour,
-  parseUptime,
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
@@ -111,34 +105,4 @@ test("the hours of an outage are gaps, idle hours are zero, and a quick restart 
   expect(read.outages).toEqual([[START, START + 3 * HOUR_MS]]);
   const marks = runToEnd(bucketsOf(read, "day")).map(({ counts }) => (counts === undefined ? "-" : "0"));
   expect(marks.join("")).toBe(`${"-".repeat(18)}0--000`);
-});
-
-test("overlapping outages are joined, and only the longest hundred of the last month are kept", () => {
-  const short = Array.from({ length: 150 }, (_, at): Interval => [START + at * 10, START + at * 10 + 1]);
-  const stored = { since: 1, outages: [[1, 9999] as const, [START - 900, START - 500] as const] };
-  const added = { since: 5, outages: [[START - 700, START - 100] as const, ...short] };
-  const { since, outages } = addUptime(stored, added, START);
-  expect([since, outages.length, outages[0]]).toEqual([1, 100, [START - 900, START - 100]]);
-});
-
-test("the median duration is within 5% of the exact one", () => {
-  fc.assert(
-    fc.property(fc.array(fc.integer({ min: 1000, max: 400 * HOUR_MS }), { minLength: 1 }), (all) => {
-      const exact = all.toSorted((a, b) => a - b)[Math.ceil(all.length / 2) - 1] ?? 0;
-      const median = medianMsOf(addCounts(all.map((ms) => ({ [durationClassOf(ms)]: 1 })))) ?? 0;
-      expect(Math.abs(median / exact - 1)).toBeLessThan(0.05);
-    }),
-  );
-});
-
-test("a damaged record is ignored or yields only numbers", () => {
-  const field = fc.oneof(fc.jsonValue(), fc.nat());
-  const record = fc.record({ hour: field, counts: field, bytes: field, since: field, outages: field });
-  fc.assert(
-    fc.property(record, (value) => {
-      const [hour, uptime] = [parseHour(JSON.stringify(value)), parseUptime(JSON.stringify(value))];
-      const numbers = [...Object.values(hour?.counts ?? {}), ...(uptime?.outages.flat() ?? [])];
-      expect(numbers.filter((it) => typeof it !== "number")).toEqual([]);
-    }),
-  );
 });

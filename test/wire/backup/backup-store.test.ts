@@ -108,3 +108,32 @@ test("a backup in the first version of the format stays readable", async () => {
   expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject(info(7));
   expect(readFileSync(file, "utf8")).toBe("data");
 });
+
+test("an encrypted backup of the registry has a name without a cluster, and with only the start of the token", () => {
+  const key = new TokenKey();
+  const format = encryptedFormat(key, "discovery");
+  const about = { ...NO_CLUSTER, time: 1e12 };
+  const name = format.nameOf(about);
+  expect(name).toMatch(
+    new RegExp(`^discovery-${key.token.slice(0, 12)}-20010909T014640.000Z-\\w{32}.backup$`),
+  );
+  expect(format.parse(name)).toEqual(about);
+});
+
+test("a stranger's file without a valid time in its name does not break the listing", async () => {
+  const { files, save, revisions } = open();
+  await save(info(1));
+  for (const rest of ["notes", "20269999T999999Z"]) files.set(FORMAT.prefix + rest, Buffer.of());
+  expect(await revisions()).toEqual([1]);
+});
+
+test("a listing of more than 100,000 files fails, and is not read to its end", async () => {
+  const destination = new MemoryDestination();
+  const { store } = open({ ...FORMAT, parse: () => undefined }, destination);
+  let listed = 0;
+  destination.list = async function* () {
+    while (++listed < 200_000) yield await Promise.resolve({ name: "x", bytes: 0 });
+  };
+  await expect(store.list()).rejects.toMatchObject({ code: "backup_failed" });
+  expect(listed).toBe(100_001);
+});

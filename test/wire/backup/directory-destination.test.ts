@@ -1,4 +1,4 @@
-import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
@@ -20,4 +20,19 @@ test("a directory loses the unfinished backup of a killed process, but no other 
   for (const name of [abandoned, ...foreign]) utimesSync(join(folder, name), 1, 1);
   await (await openDestination(folder)).put("new", []);
   expect(readdirSync(folder).toSorted()).toEqual([growing, ...foreign, "new"].toSorted());
+});
+
+test("a directory that cannot be read is an error, and not a directory without backups", async () => {
+  const file = join(temporaryFolder(), "file");
+  writeFileSync(file, "");
+  const listing = (await openDestination(file)).list("")[Symbol.asyncIterator]();
+  await expect(listing.next()).rejects.toMatchObject({ code: "ENOTDIR" });
+});
+
+test("a file that disappears while the directory is read does not stop a backup", async () => {
+  const folder = temporaryFolder();
+  // Like a file that another machine has just removed, a broken link is listed but cannot be examined.
+  symlinkSync("missing", join(folder, "tmpAAAAAAAA-cluster-1.backup"));
+  await (await openDestination(folder)).put("new", []);
+  expect(readdirSync(folder)).toContain("new");
 });

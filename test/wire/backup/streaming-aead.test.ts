@@ -40,3 +40,9 @@ test("decryption rejects missing, repeated, reordered and foreign segments, and 
     await expect(bytesOf(opened)).rejects.toMatchObject({ code: "backup_damaged" });
   expect((await bytesOf(decrypt(KEY, "name", [a, b, c, d]))).equals(plain)).toBe(true);
 });
+
+test("decryption rejects a changed first byte, which no tag covers", async () => {
+  const sealed = await bytesOf(encrypt(KEY, "name", [Buffer.of(1)]));
+  const opened = decrypt(KEY, "name", [sealed.fill(41, 0, 1)]);
+  await expect(bytesOf(opened)).rejects.toMatchObject({ code: "backup_damaged" });
+});

@@ -1,0 +1,50 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { KeyFile } from "#discovery/access/key-file.ts";
+import { endSession, signedInKey, startSession } from "#discovery/http/console/session.ts";
+import type { HttpContext } from "#discovery/http/context.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+const KEY = "admin-secret-0123456789";
+const OTHER_KEY = "other-secret-0123456789";
+
+function findName(cookie?: string): Promise<string | undefined> {
+  const file = join(temporaryFolder(), "admin");
+  writeFileSync(file, `ops ${KEY}\nother ${OTHER_KEY}`);
+  const context = { req: { header: () => cookie } } as unknown as HttpContext;
+  return signedInKey(context, new KeyFile(file, silentLogger));
+}
+
+async function signIn(origin: string | undefined, name = "ops", key = KEY): Promise<string> {
+  return (await startSession(origin, name, key)).split(";")[0] ?? "";
+}
+
+test("a session over plain http is found among other cookies, and ends after exactly 12 hours", async () => {
+  stopClock("Date");
+  const cookie = `a=b; ${await signIn("http://localhost")}; c=d`;
+  vi.advanceTimersByTime(12 * 3_600_000 - 1);
+  expect(await findName(cookie)).toBe("ops");
+  vi.advanceTimersByTime(1);
+  expect(await findName(cookie)).toBeUndefined();
+});
+
+test("a cookie that a neighbouring host has set does not replace a secure session", async () => {
+  const planted = await signIn("http://localhost", "other", OTHER_KEY);
+  expect(await findName(`${planted}; ${await signIn("https://quorate.test")}`)).toBe("ops");
+});
+
+test("neither a missing cookie nor one that is signed with another admin's key is a session", async () => {
+  const forged = await signIn("https://quorate.test", "ops", OTHER_KEY);
+  expect([await findName(), await findName(forged)]).toEqual([undefined, undefined]);
+});
+
+test.for([
+  ["https://quorate.test", "__Host-quorate-console"],
+  [undefined, "__Host-quorate-console"],
+  ["http://localhost", "quorate-console"],
+] as const)("signing out from the origin %s deletes the cookie %s", ([origin, name]) => {
+  expect(endSession(origin)).toMatch(new RegExp(`^${name}=; Max-Age=0;`));
+});
