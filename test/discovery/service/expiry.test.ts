@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import type { ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
@@ -8,7 +8,7 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { byStore } from "#test/support/test-store.ts";
+import { byStore, openTestRegistry } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -80,6 +80,32 @@ test("the collector keeps a token that has not expired yet", async () => {
 function holding(tokens: ExpiredTokens): Pick<Registry, "housekeep"> {
   return { housekeep: (work) => work(tokens) };
 }
+
+test("the collector keeps a token that was extended after the collector had read it", async () => {
+  const registry = await openTestRegistry(temporaryFolder());
+  const housekeep = vi.spyOn(registry, "housekeep").mockResolvedValue();
+  let time = NOW;
+  const now = (): number => time;
+  const discovery = await createDiscovery({
+    registry,
+    now,
+    monotonicNow: now,
+    tokenTtlMs: HOUR_MS,
+    gcIntervalMs: 1,
+  });
+  onTestFinished(() => discovery.close());
+  const stale = await discovery.create({ size: 3, baseUrl: BASE_URL });
+  await discovery.extend(stale.token, HOUR_MS);
+  time += HOUR_MS;
+
+  await expect.poll(() => housekeep.mock.lastCall, { interval: 1 }).toBeDefined();
+  const batches = [[stale]];
+  await housekeep.mock.lastCall?.[0]({
+    expired: () => Promise.resolve(batches.pop() ?? []),
+    forget: () => Promise.resolve(0),
+  });
+  expect([batches, (await discovery.find(stale.token)).type]).toEqual([[], "live"]);
+});
 
 describe("the expiry collector", () => {
   const clusters = Array.from({ length: 70 }, () => newCluster(3));

@@ -1,0 +1,56 @@
+/** The search behind the admin API's list, over a registry with endless pages. */
+import { expect, test, vi } from "vitest";
+import type { Registry } from "#discovery/registry/registry.ts";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { LiveTokens } from "#discovery/service/live-tokens.ts";
+import { tokenClock } from "#discovery/service/token-clock.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { NOW, newCluster, rules, TOKEN } from "../support/make.ts";
+
+/** Every page has the same cluster, and a cursor is the number of pages read. */
+function open(cluster: Cluster, pages = Number.POSITIVE_INFINITY) {
+  const page = vi.fn<Registry["page"]>(({ cursor = "0" }) => {
+    const read = Number(cursor) + 1;
+    return Promise.resolve({ clusters: [cluster], next: read < pages ? String(read) : undefined });
+  });
+  const registry = { page, cursorAfter: () => "after" } as unknown as Registry;
+  const clock = tokenClock(
+    { systemNow: () => NOW + 1000, monotonicNow: () => 0, savedTime: undefined },
+    silentLogger,
+  );
+  return new LiveTokens(registry, rules(), clock);
+}
+
+const CLUSTER = newCluster(3, {
+  label: "blue",
+  domain: "example.com",
+  caller: { from: "", keyName: "team" },
+});
+
+test.for<[Partial<TokenQuery>, Partial<TokenQuery>]>([
+  [{ label: "blue" }, { label: "red" }],
+  [{ createdBy: "team" }, { createdBy: "ops" }],
+  [{ domain: "Example.com." }, { domain: "example.org" }],
+  [{ state: "waiting" }, { state: "complete" }],
+  [{ olderThanMs: 1000 }, { olderThanMs: 1001 }],
+  [{ newerThanMs: 1001 }, { newerThanMs: 1000 }],
+  [{ refused: false }, { refused: true }],
+  [{ hash: tokenHash(TOKEN) }, { hash: "0" }],
+])("a search finds a token with %j, but not with %j", async ([matching, other]) => {
+  const tokens = open(CLUSTER, 1);
+  expect(await tokens.list({ limit: 10, ...matching })).toEqual({ clusters: [CLUSTER], next: undefined });
+  expect((await tokens.list({ limit: 10, ...other })).clusters).toEqual([]);
+});
+
+test("one step of a search ends at its limit, after 50 pages or after 16 MiB, and says where to continue", async () => {
+  const query = { limit: 2, label: "none", cursor: "7" };
+  expect(await open(CLUSTER).list({ limit: 2 })).toEqual({ clusters: [CLUSTER, CLUSTER], next: "after" });
+  expect(await open(CLUSTER).list(query)).toEqual({ clusters: [], next: "57" });
+  const large = {
+    ...CLUSTER,
+    refusals: [{ time: 0, name: "", address: "", reason: "x".repeat(3 * 1024 * 1024) }],
+  };
+  expect(await open(large).list(query)).toEqual({ clusters: [], next: "9" });
+});
