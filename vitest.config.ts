@@ -2,6 +2,7 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { TestReporter } from "./scripts/test-reporter.ts";
+import { TestSequencer } from "./scripts/test-sequencer.ts";
 
 const NOT_QUICK = "test/{stress,interop,system,conventions}/**";
 /** These files measure or change their whole process, so other files must not share it. */
@@ -17,9 +18,15 @@ const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test
  */
 const ALONE = [
   "test/system/{attacks,browser}/*.test.ts",
-  "test/system/documents/{install,readme,server,workstation}.test.ts",
-  "test/system/{fresh-clone,package}.test.ts",
+  "test/system/documents/{server,workstation}.test.ts",
+  "test/system/fresh-clone.test.ts",
 ];
+
+/** The system tests that CI runs: one whole life of a cluster, the README, and the packages. */
+const SMOKE = {
+  cluster: ["test/system/replacement/whole-life.test.ts"],
+  alone: ["test/system/documents/{install,readme}.test.ts", "test/system/package.test.ts"],
+};
 
 /** The service's tests that depend on the store. They run a second time with the registry in etcd, but not in the quick tier. */
 const BOTH_STORES = {
@@ -32,14 +39,14 @@ const BOTH_STORES = {
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/cli/commands/serve.test.ts",
-    "test/interop/discovery/**/!(clients|signed-only|token-refusals).test.ts",
+    "test/interop/discovery/**/!(clients|signed-only|token-refusals|token-wire).test.ts",
   ],
 };
 
 const CORES = availableParallelism();
 
 /**
- * The projects of one stage share its workers, and a stage begins when the previous one has ended. A stage with clusters
+ * Projects with the same order share their workers, and begin when the previous ones have ended. A stage with clusters
  * has at most one worker per core, because members that miss their heartbeats hold elections that no test asked for.
  */
 const STAGES = {
@@ -49,8 +56,8 @@ const STAGES = {
   stress: { order: 2, maxWorkers: CORES, testTimeout: 400_000 },
   interop: { order: 3, maxWorkers: CORES, testTimeout: 400_000 },
   // Some of these tests follow a cluster for minutes, or install quorate from scratch.
-  system: { order: 4, maxWorkers: CORES, testTimeout: 900_000 },
-  alone: { order: 5, maxWorkers: 1, testTimeout: 900_000 },
+  system: { order: 3, maxWorkers: CORES, testTimeout: 900_000 },
+  alone: { order: 4, maxWorkers: 1, testTimeout: 900_000 },
 };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
@@ -94,6 +101,7 @@ export default defineConfig({
   test: {
     reporters: [new TestReporter()],
     silent: "passed-only",
+    sequence: { sequencer: TestSequencer },
     projects: [
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
       project("quick-examples", clusters, ["examples/*.test.ts"], {
@@ -115,8 +123,13 @@ export default defineConfig({
       project("interop", interop, ["test/interop/**/*.test.ts"], programs),
       project("interop-etcd-store", interop, BOTH_STORES.interop, etcdStore),
 
-      project("system", system, ["test/system/**/*.test.ts"], { ...programs, exclude: ALONE }),
+      project("system", system, ["test/system/**/*.test.ts"], {
+        ...programs,
+        exclude: [...ALONE, ...SMOKE.cluster, ...SMOKE.alone],
+      }),
+      project("system-smoke", system, SMOKE.cluster),
       project("system-alone", alone, ALONE, { maxConcurrency: 1 }),
+      project("system-alone-smoke", alone, SMOKE.alone, { maxConcurrency: 1 }),
 
       project("conventions", quick, ["test/conventions/*.test.ts"]),
     ],

@@ -5,21 +5,24 @@
 import { runTool } from "./tools.ts";
 
 const TIERS = ["quick", "stress", "interop", "system", "conventions"];
+/** A selection from the system tier. The names of its projects end with this word. */
+const SMOKE = "smoke";
 
 const args = process.argv.slice(2);
 const named = args[0] === "--tier" ? (args.splice(0, 2)[1] ?? "") : undefined;
 const paths = args.filter((arg) => /(?:^|\/)test\//.test(arg));
 const tiers = named?.split(",") ?? new Set(paths.length === 0 ? ["quick"] : paths.map(tierOf));
 for (const tier of tiers) {
-  if (TIERS.includes(tier)) continue;
-  process.stderr.write(`test: there is no tier "${tier}"; choose from ${TIERS.join(", ")}\n`);
+  if (TIERS.includes(tier) || tier === SMOKE) continue;
+  process.stderr.write(`test: there is no tier "${tier}"; choose from ${[...TIERS, SMOKE].join(", ")}\n`);
   process.exit(2);
 }
 
 // Tests start the built programs, because the build is published.
 console.error("quorate: building quorate ...");
 await import("./build.ts");
-process.exitCode = runTool("vitest", ["run", ...[...tiers].map((tier) => `--project=${tier}*`), ...args]);
+const projects = [...tiers].map((tier) => `--project=${tier === SMOKE ? `*-${tier}` : `${tier}*`}`);
+process.exitCode = runTool("vitest", ["run", ...projects, ...args]);
 
 function tierOf(path: string): string {
   return TIERS.find((tier) => path.includes(`test/${tier}`)) ?? "quick";

@@ -1,0 +1,16 @@
+/** Starts the long test files first, so that no core is idle while one of them ends. vitest would go by the size of the file. */
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+
+const LONG = /(?:whole-life|-mixed|-differential|etcdctl-34)\.test\.ts$/;
+
+export class TestSequencer extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    // oxlint-disable-next-line unicorn/no-array-sort -- This is vitest's method, not an array's.
+    const sorted = await super.sort(files);
+    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+  }
+}
+
+function isLong({ moduleId }: TestSpecification): boolean {
+  return LONG.test(moduleId);
+}
