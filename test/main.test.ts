@@ -2,7 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { expect, test } from "vitest";
 import { QUORATE } from "./support/lab/binaries.ts";
-import { acrossElections, allReady, type Member, PROXY_READY, startMember } from "./support/lab/etcd.ts";
+import { allReady, type Member, PROXY_READY, startMember } from "./support/lab/etcd.ts";
 import { openLab } from "./support/lab/lab.ts";
 import { Quorate } from "./support/lab/quorate.ts";
 import { freePort } from "./support/ports.ts";
@@ -12,12 +12,10 @@ const NAMES = ["m1", "m2", "m3"];
 
 /** @returns The response's body. @throws Error with the body if the request fails. */
 async function send(url: string, init?: RequestInit): Promise<string> {
-  return acrossElections(async () => {
-    const response = await fetch(url, init);
-    const body = await response.text();
-    if (!response.ok) throw new Error(`${url}: ${response.status} ${body}`);
-    return body;
-  });
+  const response = await fetch(url, init);
+  const body = await response.text();
+  if (!response.ok) throw new Error(`${url}: ${response.status} ${body}`);
+  return body;
 }
 
 /** Writes through `entry`, and expects each member to read the value and to list exactly `members`. */

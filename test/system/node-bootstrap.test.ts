@@ -8,12 +8,12 @@ import {
   allReady,
   etcdctl,
   type Member,
+  PATIENT,
   PROXY_READY,
   READY,
   startLoner,
   startMember,
 } from "../support/lab/etcd.ts";
-import { eventually } from "../support/lab/eventually.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { prepareCustomToken, Quorate } from "../support/lab/quorate.ts";
@@ -161,11 +161,13 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
     );
     await allReady(members);
     const ctl = async (...args: readonly string[]): Promise<string> =>
-      eventually(`etcdctl ${args.join(" ")}`, () =>
-        lab.ok(etcd.etcdctl, ["--discovery-srv", "example.com", "--insecure-discovery", ...args], {
+      lab.ok(
+        etcd.etcdctl,
+        ["--discovery-srv", "example.com", "--insecure-discovery", ...PATIENT[2], ...args],
+        {
           place,
           env: { ETCDCTL_API: "2" },
-        }),
+        },
       );
     expect(await ctl("set", "/greeting", "hello")).toBe("hello");
     expect(await ctl("get", "--quorum", "/greeting")).toBe("hello");

@@ -17,8 +17,7 @@ import {
   quorateNode,
 } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
-import { allReady, type Member, startMember } from "../support/lab/etcd.ts";
-import { eventually } from "../support/lab/eventually.ts";
+import { allReady, type Member, PATIENT, startMember } from "../support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { CLIENT_ETCDS, Quorate } from "../support/lab/quorate.ts";
@@ -113,9 +112,7 @@ async function namesFoundBy(
 ): Promise<string[]> {
   const found = ["--discovery-srv", domain, ...flags];
   const ctl = (...args: readonly string[]): Promise<string> =>
-    eventually(`etcdctl ${args.join(" ")}`, () =>
-      lab.ok(etcd.etcdctl, [...found, ...args], { place, env: { ETCDCTL_API: "3" } }),
-    );
+    lab.ok(etcd.etcdctl, [...found, ...PATIENT[3], ...args], { place, env: { ETCDCTL_API: "3" } });
   expect(await ctl("put", "greeting", "hello")).toBe("OK");
   expect(await ctl("get", "--print-value-only", "greeting")).toBe("hello");
   return namesListed(lab, place, ...found);

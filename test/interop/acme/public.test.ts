@@ -1,5 +1,5 @@
 /** `quorate serve --public` with pebble, the test CA of Let's Encrypt, and with real etcd. */
-import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -106,13 +106,8 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
   const [lab] = openLab(context, pebble);
   const site = await prepare(lab);
   const ca = await site.startPebble({ certificateValidityPeriod: 5 });
-  let service = site.serve();
-  // On a stalled machine, the first certificate expires before it arrives, and the next attempt would wait a minute.
-  while (!OBTAINED.test((await service.says(/obtained a certificate|has expired/))[0])) {
-    await service.stop();
-    rmSync(join(lab.dir, "quorate-data"), { recursive: true });
-    service = site.serve();
-  }
+  const service = site.serve();
+  await service.says(OBTAINED);
   const first = await site.serial();
   await service.says(OBTAINED, service.mark());
   const beforeStop = service.mark();

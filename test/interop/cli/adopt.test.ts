@@ -147,8 +147,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   await member.program.says(READY);
   const second = startReporter(lab, url, member.clientUrl);
   await resolves("new", "127.0.0.2");
-  // The response can be lost with the removed leader.
-  await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "remove", founderId).catch(() => undefined);
+  await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "remove", founderId);
   await resolves("old", "");
   await eventually("the secondary is notified", async () =>
     (await serial()) > before.serial && secondary.notifications > before.notifications ? true : undefined,

@@ -39,13 +39,11 @@ function connect(lab: Lab, { clientPort }: Pick<Member, "clientPort">): RawClien
   return client;
 }
 
-/** Sends a request that must succeed, and retries while there is no leader. */
+/** Sends a request that must succeed. */
 async function must(client: RawClient, name: string, message: Message = {}): Promise<Message> {
-  return eventually(`${name} succeeds`, async () => {
-    const { line, message: answer } = await client.ask(name, message);
-    if (answer === undefined) throw new Error(line);
-    return answer;
-  });
+  const { line, message: answer } = await client.ask(name, message);
+  if (answer === undefined) throw new Error(`${name}: ${line}`);
+  return answer;
 }
 
 /** Drops the fields from a response line. */

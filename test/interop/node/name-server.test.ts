@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE, quorateAs } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
+  allHealthy,
   allReady,
   etcdctl,
   type Member,
@@ -93,6 +94,7 @@ test("with certificates for names alone, nodes keep the names and outlive the na
   await restarts.program.stop("SIGKILL");
   await allReady([await start(node, 1, tls)]);
   await service.program.stop("SIGKILL");
+  await allHealthy([stays]);
   expect(await etcdctl(lab, etcd, [stays.clientUrl], "3", "member", "list")).toContain("https://m1.a.test:");
   await etcdctl(lab, etcd, [stays.clientUrl], "3", "put", "greeting", "hello");
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
-import { allReady, etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { allHealthy, allReady, etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
 
@@ -62,6 +62,7 @@ test("a member moves to another address with its data", async (context) => {
   await ctl("set", "/before", "the move");
 
   await third.program.stop("SIGTERM");
+  await allHealthy([first]);
   const id = /^(\w+): name=m3 /m.exec(await ctl("member", "list"))?.[1];
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   await ctl("member", "update", id ?? "", `http://127.0.0.1:${peerPort}`);
@@ -72,6 +73,7 @@ test("a member moves to another address with its data", async (context) => {
   await moved.program.says(READY);
   expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "get", "/during")).toBe("the move");
   await first.program.stop("SIGKILL");
+  await allHealthy([moved]);
   await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "set", "/after", "the move");
   expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "member", "list")).toContain(
     `peerURLs=http://127.0.0.1:${peerPort}`,

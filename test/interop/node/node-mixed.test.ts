@@ -13,19 +13,13 @@ import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/
 const LAST_WORDS = "while all-have-restarted";
 
 /** Makes a member of this kind the leader. */
-async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
-  for (;;) {
-    const leader = await cluster.leader();
-    if (leader.kind === kind) return leader;
-    const [heir] = cluster.ofKind(kind);
-    if (heir === undefined) throw new Error("no member of this kind");
-    await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id).catch(
-      (error: unknown) => {
-        // The member has lost its leadership since it was asked.
-        if (!/no leader endpoint given|not leader/.test(String(error))) throw error;
-      },
-    );
-  }
+async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<void> {
+  const leader = await cluster.leader();
+  if (leader.kind === kind) return;
+  const [heir] = cluster.ofKind(kind);
+  if (heir === undefined) throw new Error("no member of this kind");
+  await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id);
+  expect(await cluster.leader()).toBe(heir);
 }
 
 async function writeThroughAll(cluster: Cluster, what: string): Promise<void> {

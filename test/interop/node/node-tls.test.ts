@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { both, etcd34, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Authority, type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
-import { acrossElections, READY } from "#test/support/lab/etcd.ts";
+import { READY } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
 
@@ -27,11 +27,7 @@ test("a mixed cluster works with mutual TLS, and rejects a peer with the wrong c
   const ask = async ({ port }: TlsMember, ...more: string[]): Promise<string> => {
     const shown = ["--cacert", authority.ca, "--cert", client.cert, "--key", client.key];
     const argv = ["-sS", ...shown, ...more, `https://127.0.0.1:${port}/v2/keys/a?quorum=true`];
-    return acrossElections(async () => {
-      const { stdout } = await promisify(execFile)(curl, argv);
-      if (stdout.includes('"errorCode"')) throw new Error(stdout);
-      return stdout;
-    });
+    return (await promisify(execFile)(curl, argv)).stdout;
   };
   for (const [at, member] of members.entries()) {
     expect(await ask(member, "-XPUT", "-d", `value=${at}`)).toContain(`"value":"${at}"`);
@@ -57,17 +53,10 @@ test("a mixed cluster works with automatic certificates, and a node serves http 
   const members = await startTlsCluster(lab, commands, () => ["--auto-tls", "--peer-auto-tls"]);
   await Promise.all(members.map(async ({ program }) => program.says(READY)));
   const [ours] = members;
-  // A write that fails during an election may still be applied, so each attempt creates its own key.
-  let key = 0;
-  await acrossElections(async () => {
-    const response = await fetch(`http://127.0.0.1:${ours?.port}/v2/keys/${++key}?value=1`, {
-      method: "PUT",
-    });
-    if (!response.ok) throw new Error(await response.text());
-    expect(response.status).toBe(201);
-  });
+  const response = await fetch(`http://127.0.0.1:${ours?.port}/v2/keys/a?value=1`, { method: "PUT" });
+  expect(response.status).toBe(201);
   for (const { port } of members) {
-    const argv = ["-sSk", `https://127.0.0.1:${port}/v2/keys/${key}`];
+    const argv = ["-sSk", `https://127.0.0.1:${port}/v2/keys/a`];
     await expect.poll(async () => (await promisify(execFile)(curl, argv)).stdout).toContain('"value":"1"');
   }
 });

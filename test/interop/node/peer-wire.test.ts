@@ -5,8 +5,7 @@ import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
 import { RaftMember } from "#test/node/peer/support/raft-member.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
-import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import { allHealthy, etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -49,24 +48,11 @@ function ask(lab: Lab, etcd: EtcdBinaries, member: Member, ...args: readonly str
   return etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
 }
 
-/** Runs `prepare`, takes the leadership and runs `act`. Starts again if an election interrupts `act`. */
-async function whileLeading(
-  ours: RaftMember,
-  act: () => Promise<unknown>,
-  prepare?: () => Promise<void>,
-): Promise<void> {
-  for (;;) {
-    await prepare?.();
-    // Our member never campaigns, so the leader must transfer its leadership. It abandons a slow transfer.
-    const term = await eventually("our leadership", () => {
-      if (ours.isLeader) return Promise.resolve(ours.node.raft.term);
-      ours.node.transferLeader(ours.id);
-      ours.crank();
-      return Promise.resolve(undefined);
-    });
-    await act();
-    if (ours.node.raft.term === term) return;
-  }
+/** Our member never campaigns, so the leader must transfer its leadership. */
+async function takeLeadership(ours: RaftMember): Promise<void> {
+  ours.node.transferLeader(ours.id);
+  ours.crank();
+  await ours.until("our leadership", () => ours.isLeader);
 }
 
 describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s", (_name, found) => {
@@ -85,6 +71,7 @@ describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s"
 
     // Without b, each entry needs our acknowledgement; without a leader, our vote.
     await b.program.stop("SIGKILL");
+    await allHealthy([a]);
     await ask(lab, etcd, a, "set", "/second", "by our acknowledgement");
     await ours.until("the second entry", () => ours.hasApplied("by our acknowledgement"));
     await a.program.stop("SIGKILL");
@@ -94,7 +81,9 @@ describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s"
     await ask(lab, etcd, again, "set", "/third", "by our vote");
     expect(ours.received).toContain(MessageType.vote);
 
-    await whileLeading(ours, () => ask(lab, etcd, again, "set", "/fourth", "led by us"));
+    await takeLeadership(ours);
+    await allHealthy([again]);
+    await ask(lab, etcd, again, "set", "/fourth", "led by us");
     await ours.until("the fourth entry", () => ours.hasApplied("led by us"));
     expect(ours.received).toContain(MessageType.timeoutNow);
     expect(ours.received).toContain(MessageType.prop);
@@ -131,26 +120,20 @@ describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s"
 
     // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
     // remembered b's progress would send a commit index at which etcd panics.
-    let back = b;
-    const wipe = async (): Promise<void> => {
-      await back.program.stop("SIGKILL");
-      rmSync(b.dataDir, { recursive: true });
-      await ask(lab, etcd, a, "set", "/k", "without b");
-      await ours.until("the entry without b", () => ours.hasApplied("without b"));
-    };
-    const rejoin = async (): Promise<void> => {
-      back = await startAgain(lab, etcd, b, {
-        flags: [...mixed.flags, "--initial-cluster-state", "existing"],
-      });
-      await back.program.says(READY);
-    };
-    await whileLeading(ours, rejoin, wipe);
+    await b.program.stop("SIGKILL");
+    rmSync(b.dataDir, { recursive: true });
+    await allHealthy([a]);
+    await ask(lab, etcd, a, "set", "/k", "without b");
+    await ours.until("the entry without b", () => ours.hasApplied("without b"));
+    await takeLeadership(ours);
+    const back = await startAgain(lab, etcd, b, {
+      flags: [...mixed.flags, "--initial-cluster-state", "existing"],
+    });
+    await back.program.says(READY);
     expect(await ask(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
     expect(ours.stats.counters(ours.idOf("b")).snapshotSendSuccess).toBeGreaterThan(0);
 
-    await doneOnce("our member is removed", /Couldn't find a member|permanently removed/, () =>
-      ask(lab, etcd, back, "member", "remove", formatId(ours.id)),
-    );
+    await ask(lab, etcd, back, "member", "remove", formatId(ours.id));
     await ours.until("the news of its removal", () => ours.isRemovedSelf);
   });
 });

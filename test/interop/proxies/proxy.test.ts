@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ETCDS, type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { allReady, etcdctl, type Member, startAgain, startMember } from "#test/support/lab/etcd.ts";
+import {
+  allHealthy,
+  allReady,
+  etcdctl,
+  type Member,
+  startAgain,
+  startMember,
+} from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -70,20 +77,17 @@ describe.each(ETCDS)("%s", (_name, found) => {
     const own = JSON.parse((await v2(proxy.url, "/v2/config/local/proxy")).text) as { endpoints: string[] };
     expect(own.endpoints.toSorted()).toEqual(members.map(({ clientUrl }) => clientUrl).toSorted());
 
-    const watch = lab.start("watch", etcd.etcdctl, [`--endpoints=${proxy.url}`, "watch", "b"], {
+    // Without a start revision, a watch misses the events before it is established.
+    const watch = lab.start("watch", etcd.etcdctl, [`--endpoints=${proxy.url}`, "watch", "--rev=1", "b"], {
       env: { ETCDCTL_API: "3" },
     });
     const poll = v2(proxy.url, "/v2/keys/a?wait=true&waitIndex=1");
     expect(JSON.parse((await poll).text)).toMatchObject({ node: { value: "one" } });
-    // A watch without a start revision misses events if it loses its member before it is established.
-    while (!watch.output.includes("watched")) await ctl("3", "put", "b", "watched");
+    await watch.says(/one/);
 
     const [first, ...others] = members;
     await first?.program.stop("SIGKILL");
-    // If that member was the leader, the election takes longer than etcdctl waits.
-    await expect
-      .poll(async () => (await v2(proxy.url, "/v2/keys/c?value=1", { method: "PUT" })).status)
-      .toBeLessThan(300);
+    await allHealthy(others);
     await ctl("2", DIRECT, "set", "/a", "two");
     await ctl("3", "put", "b", "two");
     await watch.says(/two/);

@@ -4,7 +4,6 @@ import { must } from "#lib/assert.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { PATIENCE_MS } from "#test/support/lab/program.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
@@ -25,7 +24,7 @@ test("the etcd client fails over from a faulty member, but never to another clus
   const client = new EtcdClient({ endpoints: () => Promise.resolve(published), probeKey: "probe" });
   const keyspace = new EtcdKeyspace(client);
   lab.onClose(() => client.close());
-  await eventually("the key is written", () => keyspace.txn(PUT, PATIENCE_MS));
+  await keyspace.txn(PUT, PATIENCE_MS);
   published = all;
 
   const survives = async (fail: (member: ClusterMember) => unknown): Promise<ClusterMember> => {
@@ -55,6 +54,6 @@ test("the etcd client fails over from a faulty member, but never to another clus
 
   published = [stranger.clientUrl];
   await Promise.all(cluster.members.map(({ program }) => program.stop("SIGKILL")));
-  await expect.poll(() => keyspace.txn(PUT, 100).catch(String)).toContain("the member belongs to cluster");
+  await expect.poll(() => keyspace.range(KEY, 100).catch(String)).toContain("the member belongs to cluster");
   await expect(keyspace.txn(PUT, 100)).rejects.toMatchObject({ outcome: "unavailable" });
 });

@@ -106,7 +106,9 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   await ctl("user delete front");
   await ctl("user add front:secret");
   await ctl("user grant-role front registry");
-  await eventually("the service has logged in again", () => service.newToken());
+  // A client that tried to log in meanwhile waits for two seconds before it tries again.
+  await eventually("the service has logged in again", () => service.curl("--fail-with-body", "/health"));
+  await service.newToken();
   const poll = service.curl(`${url}?wait=true&recursive=true&waitIndex=3`);
   await service.curl(
     "--fail-with-body",
@@ -118,9 +120,10 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   expect(await poll).toContain("a=http://10.0.0.1:2380");
   expect(service.program.output).not.toContain("secret");
 
-  const lock = await eventually("the lock is taken", () =>
-    keyspace.tryLock("/quorate/test", 600, PATIENCE_MS),
+  await eventually("the client has logged in again", () =>
+    keyspace.range({ key: "/quorate/test" }, PATIENCE_MS),
   );
+  const lock = must(await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS), () => "the lock is taken");
   const isHeld = async (): Promise<boolean> =>
     (await keyspace.txn({ compare: [lock.fence], success: [] }, PATIENCE_MS)).succeeded;
   expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS)]).toEqual([
@@ -157,7 +160,6 @@ test("the service follows the SRV records when the store moves to another port",
   await service.newToken();
   await Promise.all(first.map((program) => program.stop("SIGKILL")));
   await startAt(3379);
-  expect(await eventually("the service has found the store", () => service.newToken())).toContain(
-    service.url,
-  );
+  await eventually("the service has found the store", () => service.curl("--fail-with-body", "/readyz"));
+  expect(await service.newToken()).toContain(service.url);
 });

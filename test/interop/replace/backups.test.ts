@@ -15,7 +15,7 @@ import {
   findProgram,
   QUORATE,
 } from "#test/support/lab/binaries.ts";
-import { allReady, etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
+import { allHealthy, allReady, etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -78,7 +78,9 @@ test.for([
     await reported(joinUrl, "a", "b", "c");
     await first.program.stop("SIGKILL");
 
-    const urls = members.filter((it) => it !== first).map(({ clientUrl }) => clientUrl);
+    const survivors = members.filter((it) => it !== first);
+    await allHealthy(survivors);
+    const urls = survivors.map(({ clientUrl }) => clientUrl);
     const put = await etcdctl(lab, etcd, urls, "3", "put", "key", "after the death", "-w", "json");
     const { revision } = (JSON.parse(put) as { header: { revision: number } }).header;
     const backup = (...args: string[]): Promise<string> =>
@@ -128,10 +130,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
   });
   const file = join(lab.dir, "registry.db");
   const instance = { ...env, ...(await asInstance(lab, s3)) };
-  // The library gives the metadata service one second, which a busy machine can miss.
-  await eventually("an instance's role fetches the backup", () =>
-    lab.ok(QUORATE, ["backup", "--from", s3.bucket, file], { env: instance }),
-  );
+  await lab.ok(QUORATE, ["backup", "--from", s3.bucket, file], { env: instance });
   expect(await lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", join(lab.dir, "new")])).toContain(
     "verified",
   );

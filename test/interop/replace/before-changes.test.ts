@@ -85,12 +85,7 @@ test("a member with another cluster's data refuses an open token that nobody has
   const [lab, etcd] = openLab(context, etcd35);
   const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
   const wrapped = underJoin(etcd, await service.newToken("size=3"));
-  // A member starts if the service is too slow.
-  const output = await eventually("the member is refused", async () => {
-    const { program } = await startAgain(lab, wrapped, member, { flags: [] });
-    const [said] = await program.says(/quorate adopt|starting etcd with its data/);
-    await program.stop("SIGKILL");
-    return said === "quorate adopt" ? program.output : undefined;
-  });
-  expect(output).toContain("0 of 3 members have registered");
+  const { program } = await startAgain(lab, wrapped, member, { flags: [] });
+  await program.says(/quorate adopt|starting etcd with its data/);
+  expect(program.output).toContain("0 of 3 members have registered");
 });

@@ -13,7 +13,7 @@ import {
   QUORATE,
 } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { acrossElections, allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
+import { allReady, type Member, PATIENT, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -114,9 +114,7 @@ class Machines {
 
   ctl({ clientUrl }: Member, ...args: string[]): Promise<string> {
     const env = { ...this.env, ...(/^3\.[45]/.test(this.etcd.version) && { ETCDCTL_API: "3" }) };
-    return acrossElections(() =>
-      this.lab.ok(this.etcd.etcdctl, [`--endpoints=${clientUrl}`, ...args], { env }),
-    );
+    return this.lab.ok(this.etcd.etcdctl, [`--endpoints=${clientUrl}`, ...PATIENT[3], ...args], { env });
   }
 
   async addRoot(member: Member): Promise<void> {

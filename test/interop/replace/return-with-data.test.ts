@@ -3,7 +3,7 @@ import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { allReady, etcdctl, startMember } from "#test/support/lab/etcd.ts";
+import { allHealthy, allReady, etcdctl, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -21,41 +21,33 @@ test("a member updates its own peer URL, refuses to run twice, and after its rem
   ]);
   await Promise.all([allReady([a, old]), reported(joinUrl, "a", "b")]);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, plain, [a.clientUrl], "3", ...args);
-  /** A start is refused only on evidence, which a stalled machine may fail to collect. */
-  const refusal = (dataDir: string): Promise<string> =>
-    eventually("the start is refused", async () => {
-      // This program cannot disturb the cluster.
-      const { program } = await startMember(lab, underJoin({ ...plain, etcd: "true" }, joinUrl), {
-        name: "b",
-        flags,
-        dataDir,
-      });
-      return (await program.ends()).code === 1 ? program.output.trim().split("\n").at(-1) : undefined;
-    });
+  /** @returns the last line of a start that must fail. */
+  const rejection = async (dataDir: string): Promise<string | undefined> => {
+    // This program cannot disturb the cluster.
+    const harmless = underJoin({ ...plain, etcd: "true" }, joinUrl);
+    const { program } = await startMember(lab, harmless, { name: "b", flags, dataDir });
+    expect(await program.ends()).toMatchObject({ code: 1 });
+    return program.output.trim().split("\n").at(-1);
+  };
 
   // The cluster has no quorum without this member.
   await old.program.stop("SIGKILL");
   const copy = join(lab.dir, "copy");
   cpSync(old.dataDir, copy, { recursive: true });
   const b = await startMember(lab, etcd, { name: "b", flags, dataDir: old.dataDir });
-  const list = await eventually("the new URL is listed", async () => {
+  const list = await eventually("the new URLs are listed", async () => {
     const text = await ctl("member", "list");
-    return text.includes(b.peerUrl) ? text : undefined;
+    return text.includes(b.peerUrl) && text.includes(b.clientUrl) ? text : undefined;
   });
-  expect(await refusal(copy)).toContain(`still runs at ${b.peerUrl}`);
+  expect(await rejection(copy)).toContain(`still runs at ${b.peerUrl}`);
 
-  await eventually("b is removed", async () => {
-    await ctl("member", "remove", /(\w+), started, b,/.exec(list)?.[1] ?? "").catch(String);
-    return !(await ctl("member", "list")).includes(b.peerUrl) || undefined;
-  });
+  await ctl("member", "remove", /(\w+), started, b,/.exec(list)?.[1] ?? "");
+  await allHealthy([a]);
   await b.program.stop("SIGKILL");
-  expect(await refusal(b.dataDir)).toMatch(/was removed from the cluster; .* set --rejoin$/);
+  expect(await rejection(b.dataDir)).toMatch(/was removed from the cluster; .* set --rejoin$/);
   const env = { QUORATE_REJOIN: "true" };
-  const again = await eventually("the data is moved aside", async () => {
-    const { program } = await startMember(lab, etcd, { name: "b", flags, dataDir: b.dataDir, env });
-    const [said] = await program.says(/data aside|starting etcd with its data/);
-    return said === "data aside" ? program : void (await program.stop("SIGKILL"));
-  });
-  await again.says(/promoted the learner/);
+  const again = await startMember(lab, etcd, { name: "b", flags, dataDir: b.dataDir, env });
+  expect((await again.program.says(/data aside|starting etcd with its data/))[0]).toBe("data aside");
+  await again.program.says(/promoted the learner/);
   expect(readdirSync(b.dataDir).toSorted()).toEqual([expect.stringMatching(/^aside-/), "member"]);
 });

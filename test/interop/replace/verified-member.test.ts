@@ -18,8 +18,8 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
-import { etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { etcdctl, NOT_IN_SYNC_YET, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -113,7 +113,7 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
   const peerTls = [...files, `trusted-ca-file=${ca}`].map((flag) => `--peer-${flag}`);
   const tls = [...FLAGS, ...peerTls, ...files.map((flag) => `--${flag}`)];
   const ctl = (url: string, ...args: string[]): Promise<string> =>
-    eventually(args.join(" "), () => etcdctl(lab, etcd, [url], "3", `--cacert=${ca}`, ...args));
+    etcdctl(lab, etcd, [url], "3", `--cacert=${ca}`, ...args);
   const ports = [await freePort(), await freePort(), await freePort()];
   const peerUrls = ports.map((port) => `https://127.0.0.1:${port}`);
   const start = async (at: number, dataDir = `${lab.dir}/m${at}`) => {
@@ -137,6 +137,7 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
   );
   await ctl(clientUrl, "member", "remove", founderId.toString(16));
   await founder.program.stop("SIGKILL");
+  await eventually("the others have a leader", () => ctl(clientUrl, "endpoint", "health"));
   const impostor = await start(0, `${lab.dir}/impostor`);
   for (const url of [clientUrl, impostor.clientUrl]) await enableAuth(lab, etcd, url, `--cacert=${ca}`);
 
@@ -216,8 +217,6 @@ test("after a leader change, the newcomer verifies the new leader and promotes t
   await eventually("a survey succeeds", () => cluster.survey());
   await etcdctl(lab, etcd, [old.clientUrl], "3", "--user=root:secret", "move-leader", next?.id ?? "");
   await expect(cluster.survey()).rejects.toThrow(/leader/);
-  await eventually("the learner is promoted", async () => {
-    await cluster.survey();
-    return cluster.promote(BigInt(`0x${learner.id}`), 5000).then(() => true);
-  });
+  await eventually("a survey succeeds at the new leader", () => cluster.survey());
+  await onceAccepted(NOT_IN_SYNC_YET, () => cluster.promote(BigInt(`0x${learner.id}`), 5000));
 });

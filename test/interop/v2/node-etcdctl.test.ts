@@ -1,7 +1,7 @@
 /** Every v2 command of etcdctl 3.4 gives the same output and exit code against a quorate node and etcd 3.4. */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
-import { type Member, startLoner } from "#test/support/lab/etcd.ts";
+import { type Member, PATIENT, startLoner } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 /** The commands run in this order. `$PEER` is the member's peer URL, and `$ID` its ID. */
@@ -99,9 +99,6 @@ const COMMANDS: readonly string[] = [
   "cluster-health",
 ];
 
-/** The default timeouts are too short for a busy machine. */
-const PATIENT = ["--timeout=60s", "--total-timeout=60s"];
-
 async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Promise<string[]> {
   const member = await startLoner(lab, binaries, "m");
   const id = await idOf(member);
@@ -110,7 +107,7 @@ async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Pr
     const args = command
       .split(" ")
       .map((word) => (word === "$PEER" ? member.peerUrl : word === "$ID" ? id : word));
-    const argv = ["--endpoints", member.clientUrl, ...PATIENT, ...args];
+    const argv = ["--endpoints", member.clientUrl, ...PATIENT[2], ...args];
     const { code, output } = await lab.run(etcdctl, argv, { env: { ETCDCTL_API: "2" } });
     lines.push(`$ etcdctl ${command}\n${masked(output, member, id)}(${code})`);
   }
@@ -143,7 +140,7 @@ test("etcdctl watches a node, and runs a command at each change", async (context
   const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
   const { clientUrl } = await startLoner(lab, node, "m");
   const env = { ETCDCTL_API: "2" };
-  const flags = ["--endpoints", clientUrl, ...PATIENT];
+  const flags = ["--endpoints", clientUrl, ...PATIENT[2]];
   const set = async (value: string): Promise<string> =>
     lab.ok(etcd.etcdctl, [...flags, "set", "/watched/key", value], { env });
   const command = [

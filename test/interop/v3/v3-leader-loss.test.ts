@@ -2,12 +2,8 @@
 import { expect, test } from "vitest";
 import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { RawClient } from "./errors/client.ts";
-
-/** On a busy machine, a read can arrive after the election or time out before it. */
-const MISSED_ELECTION = /^OK |^4 |request timed out/;
 
 test("followers fail pending reads with 'leader changed' when the leader is lost", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
@@ -17,13 +13,9 @@ test("followers fail pending reads with 'leader changed' when the leader is lost
     const client = new RawClient(`127.0.0.1:${clientPort}`);
     return (await client.ask("etcdserverpb.KV/Range", { key: "YQ==" }).finally(() => client.close())).line;
   };
-  const lines = await eventually("both reads are in flight when an election ends", async () => {
-    const leader = await cluster.leader();
-    // A frozen leader keeps its connections open, so requests to it are lost.
-    leader.program.kill("SIGSTOP");
-    const answers = await Promise.all(cluster.members.filter((member) => member !== leader).map(read));
-    leader.program.kill("SIGCONT");
-    return answers.some((line) => MISSED_ELECTION.test(line)) ? undefined : answers;
-  });
+  const leader = await cluster.leader();
+  // A frozen leader keeps its connections open, so requests to it are lost.
+  leader.program.kill("SIGSTOP");
+  const lines = await Promise.all(cluster.members.filter((member) => member !== leader).map(read));
   expect(lines).toEqual(["14 etcdserver: leader changed", "14 etcdserver: leader changed"]);
 });

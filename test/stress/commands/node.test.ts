@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { quorate, ROOT, run } from "#test/cli/support/command.ts";
 import { startTokenService } from "#test/client/token-service.ts";
+import { allHealthy } from "#test/support/lab/etcd.ts";
 import { freePort } from "#test/support/ports.ts";
 
 interface Line {
@@ -136,16 +137,8 @@ describe("a member", () => {
   test("logs to --log-outputs, and changes its log level at run time", async () => {
     const file = join(folder, "node.log");
     const node = await start([`--log-outputs=stderr,${file}`, "--log-level=error"]);
-    await expect
-      .poll(
-        () =>
-          put(node.clientUrl).then(
-            ({ status }) => status,
-            () => 0,
-          ),
-        { timeout: 120_000 },
-      )
-      .toBe(201);
+    await allHealthy([node]);
+    expect((await put(node.clientUrl)).status).toBe(201);
     expect(readFileSync(file, "utf8")).toBe("");
     await fetch(`${node.clientUrl}/config/local/log`, { method: "PUT", body: '{"Level":"INFO"}' });
     node.child.kill("SIGTERM");

@@ -135,7 +135,10 @@ export class Cluster {
     await this.afterRestart?.();
   }
 
-  /** Removes a member and returns its exit code. @param dismiss The default uses another member's v2 API. */
+  /**
+   * Removes a member, and returns its exit code once the others have a leader.
+   * @param dismiss The default uses another member's v2 API, and needs `--strict-reconfig-check=false`.
+   */
   async remove(
     member: ClusterMember,
     dismiss = (): Promise<unknown> => this.#dismiss(member),
@@ -143,6 +146,7 @@ export class Cluster {
     await dismiss();
     this.#members = this.#members.filter((other) => other !== member);
     const { code } = await member.program.ends();
+    await this.leader();
     return code;
   }
 
@@ -177,13 +181,14 @@ export class Cluster {
     rmSync(dataDir, { recursive: true });
   }
 
-  /** Writes through a member, trying again while a leader is elected. */
+  /** Writes through a member, once. After the loss of a member, wait for `leader` first. */
   async put(member: ClusterMember, key: string, value: string): Promise<void> {
-    await this.#change(() => putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
+    await expectStatus(putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
   }
 
   /** Writes many values through these members. Each key has one writer, so the key ends with its highest number. */
   async fill(members: readonly ClusterMember[], count: number, name: string): Promise<void> {
+    await this.leader();
     const write = async (key: number): Promise<void> => {
       for (let number = key; number < count; number += FILL_KEYS) {
         const member = members[number % members.length];
@@ -204,7 +209,7 @@ export class Cluster {
   async #sameTree(): Promise<string> {
     const views = await Promise.all(
       this.running.map(async (member) => {
-        await this.#change(() => ask(`${member.clientUrl}/v2/keys/?quorum=true`), 200);
+        await expectStatus(ask(`${member.clientUrl}/v2/keys/?quorum=true`), 200);
         const tree = await ask(`${member.clientUrl}/v2/keys/?recursive=true&sorted=true`);
         const members = await ask(`${member.clientUrl}/v2/members`);
         return {
@@ -257,16 +262,14 @@ export class Cluster {
 
   async #dismiss(member: ClusterMember): Promise<void> {
     const by = this.running.find((other) => other !== member);
-    // Gone means that an earlier attempt succeeded and its response was lost.
-    await this.#change(() => ask(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }), 204, 410);
+    await expectStatus(ask(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }), 204);
   }
 
   async #announce(peerUrl: string): Promise<void> {
     const [by] = this.running;
     const body = JSON.stringify({ peerURLs: [peerUrl] });
     const headers = { "Content-Type": "application/json" };
-    // A conflict means that an earlier attempt succeeded and its response was lost.
-    await this.#change(() => ask(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }), 201, 409);
+    await expectStatus(ask(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }), 201);
   }
 
   async #learnIds(): Promise<void> {
@@ -282,19 +285,15 @@ export class Cluster {
       return this.#members.every(({ id }) => id !== "") || undefined;
     });
   }
+}
 
-  /** Retries through the 500 and 503 of an election. @throws Error if no expected status arrives. */
-  async #change(
-    send: () => Promise<Pick<Response, "status" | "text">>,
-    ...wanted: readonly number[]
-  ): Promise<void> {
-    await eventually(`an answer with ${wanted.join(" or ")}`, async () => {
-      const answer = await send();
-      const text = await answer.text();
-      if (wanted.includes(answer.status)) return true;
-      throw new Error(`answered with ${answer.status}: ${text}`);
-    });
-  }
+async function expectStatus(
+  sent: Promise<Pick<Response, "status" | "text">>,
+  ...wanted: readonly number[]
+): Promise<void> {
+  const response = await sent;
+  const text = await response.text();
+  if (!wanted.includes(response.status)) throw new Error(`answered with ${response.status}: ${text}`);
 }
 
 function ask(url: string, options: RequestInit = {}): Promise<Response> {

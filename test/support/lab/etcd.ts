@@ -6,7 +6,7 @@ import { freePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
-import { PATIENCE_MS, type Program } from "./program.ts";
+import type { Program } from "./program.ts";
 
 export const READY = /ready to serve client requests/;
 export const PROXY_READY = /v2 proxy started listening on client requests/;
@@ -14,6 +14,8 @@ export const PROXY_READY = /v2 proxy started listening on client requests/;
 export const REGISTERED = /found self (\S+ in the cluster|from discovery server)/;
 /** The log line of a member whose ID is taken, in etcd 3.4 and 3.5. */
 export const DUPLICATE = /has previously registered with discovery|discovery: found duplicate id/;
+/** The rejection of a promotion that came too early. */
+export const NOT_IN_SYNC_YET = /can only promote a learner member which is in sync with leader/;
 /** A member waits for others. */
 export const WAITING =
   /found \d+ peer\(s\), waiting|found peers from discovery server; waiting|waiting for peers from discovery service/;
@@ -111,35 +113,25 @@ export async function allReady(members: readonly Member[]): Promise<void> {
   await Promise.all(members.map(async (member) => member.program.says(READY)));
 }
 
-/** The errors during an election, which a busy machine or a stopped member can cause at any time. */
-const ELECTING =
-  /etcdserver: (request timed out|leader changed|no leader)|member \S+ has no leader|Raft Internal Error|context deadline exceeded|exceeded header timeout/;
+/** Waits until each member answers a linearizable read. A write that is sent to a dead leader would be lost. */
+export async function allHealthy(members: readonly Pick<Member, "clientUrl">[]): Promise<void> {
+  for (const { clientUrl } of members)
+    await eventually(`${clientUrl} is healthy`, async () => {
+      const health = await (await fetch(`${clientUrl}/health`)).text();
+      return health.includes('"health":"true"') || undefined;
+    });
+}
 
-/** Runs etcdctl against these members with the v3 or v2 API, and retries during elections. @returns its output. */
+/** etcdctl's default timeouts are one to five seconds, and no command is repeated. */
+export const PATIENT = {
+  "2": ["--timeout=30s", "--total-timeout=30s"],
+  "3": ["--dial-timeout=30s", "--command-timeout=30s"],
+} as const;
+/** The same for `quorate ctl` in a shell. etcdctl 3.4 ignores the second variable. */
+export const PATIENT_VARIABLES = { ETCDCTL_DIAL_TIMEOUT: "30s", ETCDCTL_COMMAND_TIMEOUT: "30s" };
+
+/** Runs etcdctl once, with the v3 or v2 API. @returns its output. @throws Error with that output if it fails. */
 export async function etcdctl(
-  lab: Lab,
-  etcd: EtcdBinaries,
-  endpoints: readonly string[],
-  api: "2" | "3",
-  ...args: readonly string[]
-): Promise<string> {
-  return acrossElections(() => etcdctlOnce(lab, etcd, endpoints, api, ...args));
-}
-
-/** Repeats `act` while it fails with an error that an election causes. */
-export async function acrossElections<T>(act: () => Promise<T>): Promise<T> {
-  const deadline = Date.now() + PATIENCE_MS;
-  for (;;) {
-    try {
-      return await act();
-    } catch (error) {
-      if (!ELECTING.test(String(error)) || Date.now() > deadline) throw error;
-    }
-  }
-}
-
-/** @returns etcdctl's output. @throws Error with that output if it fails. */
-export async function etcdctlOnce(
   lab: Lab,
   etcd: EtcdBinaries,
   endpoints: readonly string[],
@@ -148,7 +140,7 @@ export async function etcdctlOnce(
 ): Promise<string> {
   // Newer versions of etcdctl warn about this variable.
   const env = isAtLeast(etcd.version, "3.6") ? {} : { ETCDCTL_API: api };
-  return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...args], { env });
+  return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...PATIENT[api], ...args], { env });
 }
 
 /** Puts through the first member and gets from the last, over both APIs; throws unless it is the same. */

@@ -9,7 +9,8 @@ const POLL_MS = 200;
 export const SLOW_POLL_MS = 1600;
 
 /**
- * Calls `ask` until it returns a value other than undefined.
+ * Calls `ask` until it returns a value other than undefined. `ask` must only read: a repeated change would hide the
+ * failure of its first attempt.
  * @throws Error after PATIENCE_MS, with the last attempt's exception as its cause.
  */
 export async function eventually<T>(
@@ -32,16 +33,17 @@ export async function eventually<T>(
 }
 
 /**
- * Retries `act` until it has taken effect.
- * @param isDone The error which shows that an earlier attempt succeeded and its response was lost.
+ * Makes a change that etcd accepts only in a state that it does not show, such as "the learner is in sync".
+ * @param notYet The rejection that says so. It proves that nothing has changed, so any other error is thrown at once.
  */
-export async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
-  await eventually(what, async () => {
+export async function onceAccepted<T>(notYet: RegExp, change: () => Promise<T>): Promise<T> {
+  const deadline = Date.now() + PATIENCE_MS;
+  for (;;) {
     try {
-      await act();
+      return await change();
     } catch (error) {
-      if (!isDone.test(String(error))) throw error;
+      if (!notYet.test(String(error)) || Date.now() > deadline) throw error;
     }
-    return true;
-  });
+    await pause(POLL_MS);
+  }
 }

@@ -2,17 +2,11 @@
 import { afterAll, expect, test } from "vitest";
 import { ATTACK_NAMES, AttackRunner } from "./attack-runner.ts";
 import { ATTACKS } from "./attacks.ts";
-import { HIDDEN_COSTS } from "./hidden-costs.ts";
 
 const MEGABYTES_MAX = 400;
 
-/**
- * Attacks on many connections make the ordinary client time out on an overloaded machine. Hidden costs are slow to
- * prepare, and have quick tests. `npm run attacks` runs both kinds.
- */
-const NAMES = ATTACK_NAMES.filter(
-  (name) => name in ATTACKS && !(name in HIDDEN_COSTS) && !name.endsWith("-on-many-connections"),
-);
+/** floods.test.ts covers the other names. */
+const NAMES = ATTACK_NAMES.filter((name) => name in ATTACKS);
 
 const runner = new AttackRunner({ nodes: 1 });
 afterAll(() => runner.close());

@@ -44,16 +44,13 @@ test("HAProxy balances over all members in turn, and skips one that is down", as
     return ids;
   };
   await eventually("all three answer in turn", async () => (await whoAnswers()).size === 3 || undefined);
-  // HAProxy closes all connections during an election, which a busy machine can cause at any time.
-  await eventually(
-    "a write succeeds",
-    async () => (await ask("put", "greeting", "hello")) === "OK" || undefined,
-  );
+  expect(await ask("put", "greeting", "hello")).toBe("OK");
 
   await members[0]?.program.stop("SIGKILL");
-  await eventually("the other two have a leader", () => ask("put", "greeting", "hello again"));
+  await eventually("the other two have a leader", () => ask("get", "greeting"));
   // During the election, the remaining members failed the health check.
   await eventually("the other two answer in turn", async () => (await whoAnswers()).size === 2 || undefined);
+  expect(await ask("put", "greeting", "hello again")).toBe("OK");
 });
 
 test("nginx terminates TLS in front of the service, for v2 and v3 discovery", async (context) => {
@@ -68,7 +65,8 @@ test("nginx terminates TLS in front of the service, for v2 and v3 discovery", as
 
   const curl = (path: string, ...args: readonly string[]): Promise<string> =>
     lab.ok("curl", ["-sS", "--cacert", authority.ca, ...args, `https://${name}${path}`], { place });
-  const token = await eventually("nginx listens", () => curl("/new?size=2", "--fail"));
+  await eventually("nginx listens", () => curl("/health", "--fail"));
+  const token = await curl("/new?size=2", "--fail");
   expect(token).toMatch(new RegExp(`^https://${name}/[0-9a-f]{32}$`));
   // The service treats all these spellings as the same page.
   for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])

@@ -56,7 +56,10 @@ test.for(BALANCERS)(
       lab.ok("curl", ["-sS", "--cacert", authority.ca, "--interface", CLIENT, ...forged, ...args], { place });
     const status = (...args: readonly string[]): Promise<string> =>
       curl("-o", "/dev/null", "-w", "%{http_code}", ...args);
-    const newToken = (): Promise<string> => eventually("a token", () => curl("--fail", `${BASE}/new?size=1`));
+    const newToken = async (): Promise<string> => {
+      await eventually("the balancer has a front end", () => curl("--fail", `${BASE}/health`));
+      return curl("--fail", `${BASE}/new?size=1`);
+    };
     const membersOf = async (token: string): Promise<unknown> =>
       (await service.status(new URL(token).pathname)).members;
 

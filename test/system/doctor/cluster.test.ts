@@ -93,7 +93,9 @@ async function fill({ clientUrl }: ClusterMember): Promise<void> {
 test("doctor finds clock skew, a removed member and an unstarted member in a mixed cluster", async (context) => {
   const kinds = both(both(etcd34, etcd35), quorateNode);
   const [lab, [[older, newer], ours]] = openLab(context, kinds);
-  const cluster = await Cluster.found(lab, [older, newer, ours]);
+  const cluster = await Cluster.found(lab, [older, newer, ours], {
+    flags: [...STEADY, "--strict-reconfig-check=false"],
+  });
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
   const control = (...args: readonly string[]): Promise<string> => etcdctl(lab, newer, urls, "3", ...args);
   const [asked = ""] = urls;
@@ -117,10 +119,7 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
   ).toEqual({ member_removed: containing(gone.id) });
 
   const added = `http://127.0.0.1:${await freePort()}`;
-  // etcd refuses this until all members have been connected for a while.
-  const printed = await eventually("a member is added", () =>
-    control("member", "add", "late", `--peer-urls=${added}`),
-  );
+  const printed = await control("member", "add", "late", `--peer-urls=${added}`);
   const [, id = ""] = /Member\s+(\w+) added/.exec(printed) ?? [];
   await caughtUp(lab, cluster.members);
   expect(await findingsOf(lab, [asked])).toEqual({

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
-import { acrossElections } from "#test/support/lab/etcd.ts";
+import { PATIENT } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, createBridge, probeMachines } from "#test/support/lab/machine.ts";
@@ -121,11 +121,8 @@ export class Fleet {
       hosts.length === 0
         ? `--discovery-srv=${this.domain}`
         : `--endpoints=${hosts.map((host) => this.urlOf(host)).join(",")}`;
-    const patient = ["--dial-timeout=30s", "--command-timeout=30s"];
     const options = { place: this.hub, env: this.credentials };
-    return acrossElections(() =>
-      this.#lab.ok(this.#options.etcdctl, [endpoints, ...patient, ...args], options),
-    );
+    return this.#lab.ok(this.#options.etcdctl, [endpoints, ...PATIENT[3], ...args], options);
   }
 
   async enableAuth(host: Host): Promise<void> {

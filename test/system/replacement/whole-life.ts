@@ -37,6 +37,7 @@ export interface Life {
 const REPLACE_AFTER = "2s";
 /** A machine that joins beside another must not mistake a slow start for a death. A planned change needs no such wait. */
 const REPLACE_LATE = "5m";
+const NO_QUORUM = /the cluster has no quorum/;
 const WAITS = /waiting to join.*the cluster is full/;
 
 export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Life> {
@@ -109,14 +110,14 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
   const recover = async (name: string, lose: () => Promise<readonly Host[]>): Promise<void> => {
     let [kept, before] = [0, diary.writes];
     hosts = await diary.record(name, async () => {
+      const marks = new Map([...hosts, spare].map(({ program }) => [program, program.mark()]));
       const machines = await lose();
       for (const host of machines) host.supervise();
       const wait = options.recoverWait === undefined ? [] : [`--wait=${options.recoverWait}`];
-      // A machine that starts slowly can miss a short roll call, and then the operator repeats the command.
-      const plan = await eventually("the recovery succeeds", () => {
-        before = diary.writes;
-        return fleet.type(["recover", "--discovery", fleet.url, "--yes", ...wait]);
-      });
+      // A machine answers a roll call once it has noticed the loss of the quorum.
+      for (const { program } of machines) await program.says(NO_QUORUM, marks.get(program));
+      before = diary.writes;
+      const plan = await fleet.type(["recover", "--discovery", fleet.url, "--yes", ...wait]);
       kept = Number(must(/^Lost: .*after revision (\d+)/m.exec(plan) ?? undefined, () => plan)[1]);
       return machines;
     });
@@ -149,12 +150,10 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
 
 /** Restarts a machine that has left, as a service manager does, and with the setting that lets a replaced one join again. */
 async function staysAway(host: Host): Promise<void> {
-  await eventually(`${host.name} knows that it has left`, async () => {
-    // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
-    await host.crash();
-    await host.start({ ETCD_REJOIN: "true" }).ends();
-    return /has left the cluster on purpose/.exec(host.program.output) ?? undefined;
-  });
+  // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
+  await host.crash();
+  await host.start({ ETCD_REJOIN: "true" }).ends();
+  match(host.program.output, /has left the cluster on purpose/);
 }
 
 const isThree = <T>(list: readonly T[]): readonly T[] | undefined => (list.length === 3 ? list : undefined);

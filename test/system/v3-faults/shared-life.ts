@@ -5,8 +5,8 @@
 import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
-import { etcdctl, etcdctlOnce } from "#test/support/lab/etcd.ts";
-import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import { etcdctl, NOT_IN_SYNC_YET } from "#test/support/lab/etcd.ts";
+import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
@@ -16,12 +16,8 @@ export const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming sna
 export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
   for (const leading of kinds)
     for (const lagging of kinds.filter((kind) => kind !== leading)) {
-      let isSent = false;
-      // On a busy machine, a member that retains more entries may have become the leader.
-      while (!isSent) {
-        const leader = await letLead(lab, cluster, leading);
-        isSent = await oversleep(cluster, oneOf(cluster, lagging, leader), leading);
-      }
+      const leader = await letLead(lab, cluster, leading);
+      await oversleep(cluster, oneOf(cluster, lagging, leader), leading);
     }
   await Promise.all(cluster.members.map(async (member) => cluster.restart(member)));
 }
@@ -39,42 +35,32 @@ export async function replace(
   const change = async (...args: readonly string[]): Promise<string> => {
     // Use the leader directly. With auth enabled, an etcd leader rejects a user's request that another member forwards.
     const { clientUrl } = await cluster.leader();
-    return etcdctlOnce(lab, by, [clientUrl], "3", `--user=${ROOT}:${ROOT}`, "member", ...args);
+    return etcdctl(lab, by, [clientUrl], "3", `--user=${ROOT}:${ROOT}`, "member", ...args);
   };
   const { id } = await cluster.add(by, (peerUrl) =>
-    doneOnce("a learner is added", /Peer URLs already exists/, () =>
-      change("add", "learner", "--learner", `--peer-urls=${peerUrl}`),
-    ),
+    change("add", "learner", "--learner", `--peer-urls=${peerUrl}`),
   );
-  await doneOnce("the learner is promoted", /can only promote a learner member$/m, () =>
-    change("promote", id),
-  );
-  const code = await cluster.remove(leaving, () =>
-    doneOnce("a member is removed", /member not found/i, () => change("remove", leaving.id)),
-  );
+  await onceAccepted(NOT_IN_SYNC_YET, () => change("promote", id));
+  const code = await cluster.remove(leaving, () => change("remove", leaving.id));
   if (code !== 0) throw new Error(`${leaving.name} was removed, and ended with ${code}`);
 }
 
-/**
- * Keeps a member down while the others write more than this kind of leader retains. @returns whether it got a snapshot.
- */
-async function oversleep(cluster: Cluster, member: ClusterMember, leading: EtcdBinaries): Promise<boolean> {
+/** Keeps a member down while the others write more than this kind of leader retains, so that it needs a snapshot. */
+async function oversleep(cluster: Cluster, member: ClusterMember, leading: EtcdBinaries): Promise<void> {
   await member.program.stop("SIGKILL");
   await cluster.fill(cluster.running, catchUpEntries(leading) + 2 * SNAPSHOT_COUNT, member.name);
   await cluster.restart(member);
   await cluster.agreedTree();
-  return APPLIED_SNAPSHOT.test(member.program.output);
+  await member.program.says(APPLIED_SNAPSHOT);
 }
 
 /** Makes a member of this kind lead. */
 async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
-  return eventually(`one of ${kind.version} leads`, async () => {
-    const leader = await cluster.leader();
-    if (leader.kind === kind) return leader;
-    const asRoot = ["3", `--user=${ROOT}:${ROOT}`] as const;
-    await etcdctl(lab, leader.kind, [leader.clientUrl], ...asRoot, "move-leader", oneOf(cluster, kind).id);
-    return undefined;
-  });
+  const leader = await cluster.leader();
+  if (leader.kind === kind) return leader;
+  const heir = oneOf(cluster, kind);
+  await etcdctl(lab, leader.kind, [leader.clientUrl], "3", `--user=${ROOT}:${ROOT}`, "move-leader", heir.id);
+  return eventually(`${heir.name} leads`, async () => ((await cluster.leader()) === heir ? heir : undefined));
 }
 
 function oneOf(cluster: Cluster, kind: EtcdBinaries, but?: ClusterMember): ClusterMember {

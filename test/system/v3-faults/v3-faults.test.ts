@@ -57,7 +57,7 @@ test.concurrent("a node with a full disk stops with a clear error, and catches u
     const [full, ...others] = cluster.members;
     if (full === undefined) throw new Error("an empty cluster");
     await disk.fill();
-    await cluster.fill(others, 500, "without-room");
+    // Only the load writes until the node stops, because it may be the leader and take some writes with it.
     expect(await full.program.ends()).toMatchObject({ code: 1 });
     expect(full.program.output).toMatch(/no space left on device|ENOSPC|the disk is full/);
     await cluster.fill(others, 500, "without-it");

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { must } from "#lib/assert.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
-import { doneOnce, eventually } from "#test/support/lab/eventually.ts";
+import { allReady, type Member, NOT_IN_SYNC_YET, READY, startMember } from "#test/support/lab/etcd.ts";
+import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
 import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
@@ -52,13 +52,14 @@ export class V3Cluster {
   /** Adds a learner and promotes it. */
   async add(kind: EtcdBinaries): Promise<void> {
     const seat = await newSeat();
-    await this.#change("add", /already exists/, { peerURLs: [seat.peerUrl], isLearner: true });
+    await this.#change("add", { peerURLs: [seat.peerUrl], isLearner: true });
     // The new member may ask any other for the member list.
     for (const { peerUrl } of this.members) await serves(`${peerUrl}/members`, seat.peerUrl);
     const flags = [initialCluster([...this.members, seat]), "--initial-cluster-state=existing"];
     const member = await this.#start(kind, seat, flags);
     await member.program.says(READY);
-    await this.#change("promote", /promote a learner member"/, { ID: await this.#idOf(member) });
+    const ID = await this.#idOf(member);
+    await onceAccepted(NOT_IN_SYNC_YET, () => this.#change("promote", { ID }));
     this.members.push(member);
   }
 
@@ -66,7 +67,7 @@ export class V3Cluster {
     await this.lead(this.at(member === this.at(0) ? 1 : 0));
     const ID = await this.#idOf(member);
     this.members = this.members.filter((other) => other !== member);
-    await this.#change("remove", /not found/, { ID });
+    await this.#change("remove", { ID });
     const { code } = await member.program.ends();
     if (code !== 0) throw new Error(`${member.name} was removed, and ended with ${code}`);
   }
@@ -82,24 +83,22 @@ export class V3Cluster {
 
   async lead(member: V3Member): Promise<void> {
     const targetID = await this.#idOf(member);
-    await eventually(`${member.name} leads`, async () => {
-      const leader = await this.#leader();
-      if (leader === member) return true;
-      await call(leader, "maintenance/transfer-leadership", { targetID });
-      return undefined;
-    });
+    const leader = await this.#leader();
+    if (leader === member) return;
+    await call(leader, "maintenance/transfer-leadership", { targetID });
+    await eventually(`${member.name} leads`, async () => (await this.#leader()) === member || undefined);
   }
 
   /** Keeps `to` down until the log of `from` has moved on, and checks that it then gets a snapshot. */
   async sendSnapshot(from: V3Member, to: V3Member): Promise<void> {
+    await this.lead(from);
+    // A leader keeps its log for 30 s after it has sent a snapshot, so the log may have to grow for that long.
     do {
-      await this.lead(from);
       await to.program.stop("SIGKILL");
       for (let count = 0; count < catchUpEntries(from.kind) + 2 * SNAPSHOT_COUNT; count += WRITERS)
-        await eventually("the log grows", () => growLog(from));
+        await growLog(from);
       await this.restart(to);
-      // A leader keeps its log for 30 s after an earlier snapshot, and a busy machine can cause an election.
-    } while (!APPLIED_SNAPSHOT.test(to.program.output) || (await this.#leader()) !== from);
+    } while (!APPLIED_SNAPSHOT.test(to.program.output));
   }
 
   /** Waits until every member has this cluster version, and this storage version if it reports one. */
@@ -108,14 +107,14 @@ export class V3Cluster {
     for (const { peerUrl } of this.members) await serves(`${peerUrl}/version`, pattern);
   }
 
-  async #leader(): Promise<V3Member> {
-    for (const member of this.members.filter(({ program }) => program.running)) {
-      const { header, leader } = await eventually("a status", () =>
-        call<Status>(member, "maintenance/status"),
-      );
-      if (header.member_id === leader) return member;
-    }
-    throw new Error("no member leads");
+  #leader(): Promise<V3Member> {
+    return eventually("a member leads", async () => {
+      for (const member of this.members.filter(({ program }) => program.running)) {
+        const { header, leader } = await call<Status>(member, "maintenance/status");
+        if (header.member_id === leader) return member;
+      }
+      return undefined;
+    });
   }
 
   /** @returns The id in decimal, which JSON.parse would round. */
@@ -124,10 +123,8 @@ export class V3Cluster {
     return id;
   }
 
-  #change(action: string, isDone: RegExp, body: object): Promise<void> {
-    return doneOnce(`member ${action}`, isDone, async () =>
-      call(await this.#leader(), `cluster/member/${action}`, body),
-    );
+  async #change(action: string, body: object): Promise<void> {
+    await call(await this.#leader(), `cluster/member/${action}`, body);
   }
 
   async #start(kind: EtcdBinaries, seat: Seat, bootstrap: readonly string[]): Promise<V3Member> {

@@ -1,7 +1,7 @@
 /** The errors that need a second member, and the failover of clients that depends on their codes. */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
-import { etcdctl, etcdctlOnce, type Member, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, type Member, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
 import { RawClient } from "./client.ts";
@@ -56,6 +56,6 @@ test.for([
       expect(await refusalsOf(lab, learner)).toEqual([refusal, refusal, `HTTP ${status}`]);
     const endpoints = ours.map(({ clientUrl }) => clientUrl);
     for (let put = 0; put < PUTS; put++)
-      expect(await etcdctlOnce(lab, ctl, endpoints, "3", "put", "k", "v")).toMatch(/^OK$/m);
+      expect(await etcdctl(lab, ctl, endpoints, "3", "put", "k", "v")).toMatch(/^OK$/m);
   },
 );
