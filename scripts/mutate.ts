@@ -31,7 +31,10 @@ const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
     "test/discovery/service/{create-once,expiry,service,storage-limit}.test.ts",
   ],
   "src/discovery/access": ["test/discovery/http/{client-limit,long-poll,new}.test.ts"],
-  "src/discovery/service": ["test/discovery/http/{idempotency,long-poll,signed,status,token}.test.ts"],
+  "src/discovery/service": [
+    "test/discovery/access/access.test.ts",
+    "test/discovery/http/{idempotency,long-poll,pages,signed,status,token}.test.ts",
+  ],
   "src/wire/signed": ["test/discovery/http/{cluster-health,signed}.test.ts"],
 };
 

@@ -95,6 +95,7 @@ test.for([
   ["BEARER  key", "key"],
   ["Bearer name key # comment", "key"],
   ["Bearer key #comment", "key"],
+  ["Bearer name  key", "key"],
   [`Basic ${btoa("user:a:b")}`, "a:b"],
   ["Digest Bearer key", undefined],
   ["Bearer ", undefined],

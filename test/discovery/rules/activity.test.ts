@@ -123,3 +123,7 @@ test("a damaged record is ignored or yields only numbers", () => {
     }),
   );
 });
+
+test("without any duration, there is no median", () => {
+  expect(medianMsOf({ created: 1 })).toBeUndefined();
+});

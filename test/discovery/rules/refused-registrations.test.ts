@@ -6,7 +6,7 @@ import { openTestRegistry } from "#test/support/test-store.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, refusal } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
-import { NOW, newCluster, registered, rejectionOf, request, sealed } from "../support/make.ts";
+import { NOW, newCluster, registered, rejectionOf, request, sealed, urlOf } from "../support/make.ts";
 import { FaceClient } from "../v3/client.ts";
 
 test("the status lists refused registrations of both protocols", async () => {
@@ -77,4 +77,10 @@ test("a member's latest refusal stays open until it registers, or the cluster co
   expect(openRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
   expect(openRefusals({ ...sealed(2), refusals })).toEqual([refusedAt(0, "m2")]);
   expect(openRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
+});
+
+test("a declared member that has not registered does not complete the cluster, so refusals stay open", () => {
+  const declared = newCluster(1, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
+  const refusals = [refusedAt(-1, "m2")];
+  expect(openRefusals({ ...declared, refusals })).toEqual(refusals);
 });

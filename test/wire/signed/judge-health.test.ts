@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { checked, DAY_MS, health } from "#test/discovery/support/signed-messages.ts";
-import { judgeHealth, SILENT_AFTER_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
+import { checked, DAY_MS, down, health, member } from "#test/discovery/support/signed-messages.ts";
+import { conditionOf, judgeHealth, SILENT_AFTER_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
 import type { Health, Report } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 
@@ -102,4 +102,34 @@ test.for<object>([
   { members: [{ id: "a1", state: "up", certificate: { from: 0, until: 9e15 } }] },
 ])("a report whose health has %j is refused", (found) => {
   expect(() => parseMessage(JSON.stringify(reportOf(found)))).toThrow("the message's");
+});
+
+test("the problems of a cluster have kinds, the worst first, and a learner does not fill a vacancy", () => {
+  const found = {
+    hasQuorum: false,
+    alarms: [{ member: "a1", type: "NOSPACE" }],
+    members: certificate(-9, -1).members?.slice(0, 2) ?? [],
+  };
+  const members = [member(1), member(2), member(3, { isLearner: true })];
+  const report = reportOf(found, { members, backupFailure: { time: NOW, reason: "disk full" } });
+  const kinds = judgeHealth(report, NOW, NOW + SILENT_AFTER_MS).problems.map(({ kind }) => kind);
+  expect(kinds).toEqual(["silent", "quorum", "alarm", "member", "certificate", "backup", "vacancy"]);
+});
+
+test("before the first check, no member counts as faulty or has a known condition", () => {
+  const report = reportOf({}, { health: undefined });
+  expect(judgeHealth(report, NOW, NOW).problems).toMatchObject([{ kind: "silent" }]);
+  expect([unhealthyMembers(undefined), conditionOf(report, "a1")]).toEqual([[], "unknown"]);
+});
+
+test("a member's condition is its fault, or else its role", () => {
+  const members = [member(1), member(2), member(3, { isLearner: true })];
+  const listConditions = (report: Report) => ["a1", "a2", "a3", "a4"].map((id) => conditionOf(report, id));
+  expect(listConditions(reportOf({}, { members }))).toEqual(["leader", "follower", "learner", "unknown"]);
+  expect(listConditions(reportOf(down(1, 3), { members }))).toEqual([
+    "unreachable",
+    "follower",
+    "unreachable",
+    "unknown",
+  ]);
 });
