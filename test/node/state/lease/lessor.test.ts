@@ -126,9 +126,10 @@ test("leases are listed in the order in which they expire", () => {
   lessor.grant(3n, 30, 0);
   lessor.grant(2n, 20, 0);
   lessor.grant(1n, 20, 0);
+  lessor.grant(5n, 20, 0);
   lessor.grant(4n, 15, 0);
   lessor.renew(4n, 12_000);
-  expect(runToEnd(lessor.list())).toEqual([1n, 2n, 4n, 3n]);
+  expect(runToEnd(lessor.list())).toEqual([1n, 2n, 5n, 4n, 3n]);
 });
 
 test("with 1000 or more leases, at most 750 expire per second after a leader change", () => {
@@ -216,6 +217,121 @@ test("a checkpoint survives a restart only if checkpoints are persisted", () => 
     const again = primary(options, backend);
     expect(again.timeToLive(1n, 0)?.ttl).toBe(ttl);
   }
+});
+
+test("a new leader clears its predecessor's checkpoint before it renews the lease", () => {
+  const lessor = lessorOf(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.checkpoint(1n, 100, 0);
+  lessor.promote(0, 0);
+  expect(lessor.renew(1n, 0)).toEqual({ type: "checkpointed" });
+});
+
+test("no checkpoint follows a pending renewal, even after an earlier checkpoint is applied", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.takeCheckpoints(300_000);
+  lessor.renew(1n, 300_001);
+  lessor.checkpoint(1n, 700, 300_002);
+  expect(lessor.takeCheckpoints(600_002)).toEqual([]);
+});
+
+test("a lease's last checkpoint is taken only once", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.checkpoint(1n, 200, 0);
+  expect(lessor.takeCheckpoints(300_000)).toHaveLength(1);
+  expect(lessor.takeCheckpoints(300_001)).toEqual([]);
+});
+
+test("a checkpoint is persisted on request, even if the options do not persist checkpoints", () => {
+  const backend = new MemoryBackend();
+  const lessor = lessorOf(OPTIONS, backend);
+  lessor.grant(1n, 1000, 0);
+  lessor.checkpoint(1n, 700, 0, true);
+  expect(primary(OPTIONS, backend).timeToLive(1n, 0)?.ttl).toBe(700);
+});
+
+test("only the current leader takes checkpoints, and a new leader starts after one interval", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.demote();
+  lessor.grant(2n, 1000, 0);
+  lessor.checkpoint(2n, 900, 0);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([]);
+  expect(lessor.timeToLive(1n, 300_000)?.ttl).toBe(Number.MAX_SAFE_INTEGER);
+  lessor.promote(400_000, 0);
+  expect(lessor.takeCheckpoints(699_999)).toEqual([]);
+  expect(lessor.takeCheckpoints(700_000)).toEqual([
+    { id: 2n, remainingTtl: 600 },
+    { id: 1n, remainingTtl: 700 },
+  ]);
+});
+
+test("no checkpoint is taken if checkpoints are off, or for a lease that has expired or was revoked", () => {
+  const off = primary();
+  off.grant(1n, 1000, 0);
+  expect(off.takeCheckpoints(500_000)).toEqual([]);
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 400, 0);
+  lessor.grant(2n, 1000, 0);
+  lessor.revoke(2n);
+  // A checkpoint of 0 seconds would give the expired lease its full TTL again under the next leader.
+  expect(lessor.takeCheckpoints(400_000)).toEqual([]);
+});
+
+test("a lease whose checkpoint was just applied does not delay the checkpoints of other leases", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.grant(2n, 1000, 0);
+  lessor.checkpoint(1n, 900, 100_000);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([{ id: 2n, remainingTtl: 700 }]);
+  expect(lessor.takeCheckpoints(400_000)).toEqual([{ id: 1n, remainingTtl: 600 }]);
+});
+
+test("a lease cannot be renewed from the moment it expires", () => {
+  const lessor = primary();
+  lessor.grant(1n, 10, 0);
+  expect(lessor.renew(1n, 10_000)).toEqual({ type: "expired" });
+});
+
+test("spreading many leases after a leader change keeps their order, and shortens none", () => {
+  const lessor = lessorOf();
+  lessor.grant(5000n, 60, 0);
+  for (let id = 1n; id <= 1000n; id += 1n) lessor.grant(id, 10, 0);
+  lessor.grant(5001n, 5, 0);
+  lessor.promote(0, 0);
+  expect([5001n, 1n, 1000n, 5000n].map((id) => lessor.timeToLive(id, 0)?.ttl)).toEqual([5, 10, 11, 60]);
+});
+
+test("a lease that is granted again under a revoked id starts without keys or an old expiry", () => {
+  const lessor = primary();
+  lessor.grant(1n, 5, 0);
+  lessor.attach(1n, "a");
+  lessor.revoke(1n);
+  expect([lessor.exists(1n), lessor.size]).toEqual([false, 0]);
+  lessor.grant(1n, 60, 0);
+  expect([lessor.exists(1n), lessor.size]).toEqual([true, 1]);
+  expect(lessor.keysOf(1n)).toEqual([]);
+  expect(lessor.takeExpired(59_999)).toEqual([]);
+});
+
+test("attaching a key to an unknown lease detaches it from its old one", () => {
+  const lessor = lessorOf();
+  lessor.grant(1n, 60, 0);
+  lessor.attach(1n, "a");
+  lessor.attach(2n, "a");
+  expect(lessor.keysOf(1n)).toEqual([]);
+});
+
+test("the lessor counts grants, renewals, expiries and revocations", () => {
+  const lessor = primary();
+  for (const id of [1n, 2n, 3n, 4n]) lessor.grant(id, 10, 0);
+  for (const id of [1n, 2n, 3n]) lessor.renew(id, 5000);
+  lessor.takeExpired(10_000);
+  for (const id of [3n, 4n]) lessor.revoke(id);
+  expect(lessor.counts).toEqual({ granted: 4, renewed: 3, expired: 1, revoked: 2 });
+  expect(lessor.ttls.sum).toBe(40);
 });
 
 /** The lessor's own promise, whatever happens: nothing is offered before its time, and nothing that is due is kept back. */
