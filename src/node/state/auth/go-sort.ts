@@ -4,6 +4,9 @@
  *
  * A stable sort is not a safe substitute. A grant replaces only the first permission with its key, so the order decides
  * whether a role loses its write access. With another order, we would apply puts that etcd members deny.
+ *
+ * This is the order of Go 1.24. Go 1.19 shifts by 13, 17 and 5 bits in `scatter`, so its order differs for a few lists, and
+ * two builds of etcd can disagree with each other there.
  */
 import { must } from "#lib/assert.ts";
 

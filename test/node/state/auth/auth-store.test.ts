@@ -4,7 +4,7 @@ import { AuthStore } from "#node/state/auth/auth-store.ts";
 import { NOBODY } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { PermissionType } from "#wire/proto/gen/auth.ts";
+import { encodeUser, newUser, PermissionType } from "#wire/proto/gen/auth.ts";
 import {
   newAuthRoleGrantPermissionRequest,
   newAuthRoleRevokePermissionRequest,
@@ -354,4 +354,139 @@ test("a grant narrows the same permission as in etcd, among 13 with equal keys",
     grant("r", readwrite, key, `${key}${10 + at}`);
   grant("r", read, "1", "116");
   expect(auth.permissionsOf("r")).toHaveLength(13);
+});
+
+const revokeFromReader = (auth: AuthStore, key: string, rangeEnd: string): void =>
+  auth.revokePermission(
+    newAuthRoleRevokePermissionRequest({
+      role: "reader",
+      key: bytesOfLatin1(key),
+      rangeEnd: bytesOfLatin1(rangeEnd),
+    }),
+  );
+
+test.for<[string, (made: Store) => void]>([
+  ["deleting the user", ({ auth }) => auth.deleteUser("alice")],
+  ["revoking the role", ({ auth }) => auth.revokeRole("alice", "reader")],
+  ["deleting the role", ({ auth }) => auth.deleteRole("reader")],
+  ["revoking the permission", ({ auth }) => revokeFromReader(auth, "a", "c")],
+  ["making the permission write-only", ({ grant }) => grant("reader", write, "a", "c")],
+])("%s ends a user's access at once, and also after a restart", ([, change]) => {
+  const made = enabled();
+  const before = made.auth.callerNamed("alice");
+  made.auth.checkKey(before, "read", "b");
+  change(made);
+  for (const { auth } of [made, storeOn(made.backend)]) {
+    expect(() => auth.checkKey(before, "read", "b")).toThrow(RPC_ERRORS.authOldRevision);
+    expect(() => auth.checkKey(auth.callerNamed("alice"), "read", "b")).toThrow(RPC_ERRORS.permissionDenied);
+  }
+});
+
+test("a password change outdates the callers who logged in before it, and survives a restart", () => {
+  const { auth, backend } = enabled();
+  const before = auth.callerNamed("alice");
+  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", password: "new" }));
+  expect(() => auth.checkKey(before, "read", "b")).toThrow(RPC_ERRORS.authOldRevision);
+  expect(storeOn(backend).auth.passwordHash("alice")).toEqual({
+    hash: "hash of new",
+    revision: before.authRevision + 1,
+  });
+});
+
+test("deleted users and roles stay deleted after a restart", () => {
+  const { auth, backend } = enabled();
+  auth.deleteUser("alice");
+  auth.deleteRole("reader");
+  const again = storeOn(backend).auth;
+  expect([again.userNames, again.roleNames]).toEqual([["root"], []]);
+});
+
+test("a revocation removes only the role or the permission that it names", () => {
+  const { auth, grant } = enabled();
+  grant("reader", read, "a", "d");
+  grant("reader", read, "b", "c");
+  revokeFromReader(auth, "a", "c");
+  expect(
+    auth.permissionsOf("reader").map(({ key, rangeEnd }) => String.fromCharCode(...key, ...rangeEnd)),
+  ).toEqual(["ad", "bc"]);
+  auth.grantRole("alice", "root");
+  auth.grantRole("root", "reader");
+  auth.revokeRole("alice", "root");
+  auth.revokeRole("root", "reader");
+  expect([auth.rolesOf("alice"), auth.rolesOf("root")]).toEqual([["reader"], ["root"]]);
+});
+
+test("a permission for one key does not give access to the keys after it", () => {
+  const { auth, grant } = enabled();
+  grant("reader", write, "k");
+  const alice = auth.callerNamed("alice");
+  auth.checkKey(alice, "write", "k");
+  expect(() => auth.checkKey(alice, "write", "k\0")).toThrow(RPC_ERRORS.permissionDenied);
+  expect(() => auth.checkWrite(alice, bytesOfLatin1("k"), bytesOfLatin1("l"))).toThrow(
+    RPC_ERRORS.permissionDenied,
+  );
+});
+
+test("an anonymous caller passes the checks for a user and for keys only while auth is disabled", () => {
+  const { auth } = enabled();
+  auth.checkUser(auth.callerNamed("alice"));
+  const checks = [
+    () => auth.checkUser(NOBODY),
+    () => auth.checkKey(NOBODY, "write", "a"),
+    () => auth.checkRead(NOBODY, bytesOfLatin1("a")),
+  ];
+  for (const check of checks) expect(check).toThrow(RPC_ERRORS.userEmpty);
+  auth.disable();
+  for (const check of checks) expect(check).not.toThrow();
+});
+
+test("knowsToken is true only for a simple token that was assigned and has not expired", () => {
+  const { auth } = enabled();
+  const token = auth.authenticate("alice", "A", 5, 0);
+  expect([auth.knowsToken(token, 0), auth.knowsToken("B.4", 0), auth.knowsToken(token, 1000)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test("users can be changed and auth can be disabled on a member that uses JWTs", () => {
+  const auth = new AuthStore(enabled().backend, { tokens: undefined, hashPassword: () => "" });
+  expect(auth.knowsToken("A.1", 0)).toBe(false);
+  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: HASH }));
+  auth.deleteUser("alice");
+  auth.disable();
+  expect([auth.userNames, auth.isEnabled]).toEqual([["root"], false]);
+});
+
+test("adding a user, a role or a permission raises the auth revision by one, as on etcd members", () => {
+  const { auth, add, grant } = store();
+  const changes = [
+    () => add("bob"),
+    () => auth.addRole("r"),
+    () => grant("r", read, "a"),
+    () => auth.grantRole("bob", "r"),
+  ];
+  for (const [earlier, change] of changes.entries()) {
+    change();
+    expect(auth.revision).toBe(2 + earlier);
+  }
+});
+
+test("a user that an old etcd stored without options logs in with a password", () => {
+  const { backend } = enabled();
+  backend.put(
+    "authUsers",
+    "old",
+    encodeUser(newUser({ name: bytesOfLatin1("old"), password: bytesOfLatin1("hash") })),
+  );
+  expect(storeOn(backend).auth.passwordHash("old").hash).toBe("hash");
+});
+
+test("a grant replaces a permission only if both the key and the range end are the same", () => {
+  const { auth, grant } = enabled();
+  grant("reader", write, "A", "c");
+  grant("reader", write, "a", "b");
+  auth.checkRead(auth.callerNamed("alice"), bytesOfLatin1("a"), bytesOfLatin1("c"));
+  expect(auth.permissionsOf("reader")).toHaveLength(3);
 });

@@ -20,8 +20,16 @@ test("--auth-token selects the token type, and warns of simple tokens and unknow
     warnings: ["simple token is not cryptographically signed {}"],
   });
   expect(opened("")).toEqual({ kinds: [], warnings: [] });
+  expect(opened(`jwt,sign-method=HS256,priv-key=${secret}`)).toEqual({ kinds: ["jwt"], warnings: [] });
   expect(opened(`jwt,sign-method=HS256,priv-key=${secret},colour=red`)).toEqual({
     kinds: ["jwt"],
     warnings: ['unknown JWT options {"keys":["colour"]}'],
   });
+});
+
+test("--auth-token-ttl gives the lifetime of a simple token in seconds", () => {
+  const { simple } = openAuthTokens("simple", 2, () => {});
+  simple?.assign("alice", "a.1", 0);
+  expect(simple?.userOf("a.1", 1999)).toBe("alice");
+  expect(simple?.userOf("a.1", 3999)).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { hashPassword, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
+import { hashPassword, hashPasswordAsync, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
 
 test("a bcrypt hash has Go's $2a$ prefix, the given cost and a unique salt", async () => {
   const [one, other] = [hashPassword("päss", 4), hashPassword("päss", 4)];
@@ -20,4 +20,15 @@ test("a password may contain bytes that are not valid UTF-8", async () => {
 
 test("valid bcrypt costs are the integers 4 to 31, as in Go", () => {
   expect([3, 4, 10, 31, 32, 4.5].map(isCost)).toEqual([false, true, true, true, false, false]);
+});
+
+test("a hash from the thread pool has Go's prefix and matches only its password", async () => {
+  const hash = await hashPasswordAsync("päss", 4);
+  expect(hash).toMatch(/^\$2a\$04\$/);
+  expect([await isPassword("päss", hash), await isPassword("", hash)]).toEqual([true, false]);
+});
+
+test("no password matches an empty or invalid hash", async () => {
+  for (const hash of ["", "secret", "$2a$04$short"])
+    expect([await isPassword("", hash), await isPassword(hash, hash)]).toEqual([false, false]);
 });

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { goSortedWith } from "#node/state/auth/go-sort.ts";
 
@@ -31,4 +32,17 @@ test("equal elements keep their order in very short and in long lists", () => {
   expect(sorted(`${"0".repeat(20)}${"1".repeat(40)}0`)).toBe(
     [...Array.from({ length: 20 }).keys(), 60, ...Array.from({ length: 40 }, (_, at) => 20 + at)].join(" "),
   );
+});
+
+test("a role's permissions end up in the same order as in etcd, after some fifty grants on a few keys", () => {
+  const recorded = readFileSync(new URL("fixtures/permission-orders.txt", import.meta.url), "utf8");
+  const roles = recorded.split("\n").filter((line) => /^\d/.test(line));
+  expect(roles).not.toEqual([]);
+  for (const role of roles) {
+    const [keys = ""] = role.split(" ");
+    let grants: readonly number[] = [];
+    for (let grant = 0; grant < keys.length; grant += 1)
+      grants = goSortedWith(grants, grant, (a, b) => keys.charAt(a) < keys.charAt(b));
+    expect([keys, ...grants].join(" ")).toBe(role);
+  }
 });

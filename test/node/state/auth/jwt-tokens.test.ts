@@ -143,6 +143,14 @@ test("with only a public key, JWTs can be verified but not signed", async () => 
   await expect(verifier.sign("alice", 2)).rejects.toBe(RPC_ERRORS.verifyOnly);
 });
 
+test("with only a private key, JWTs can be signed and verified", async () => {
+  const tokens = open("ES256", { publicKeyFile: "" });
+  expect(await tokens.callerOf(await tokens.sign("alice", 2))).toEqual({
+    username: "alice",
+    authRevision: 2,
+  });
+});
+
 test("missing, unreadable, weak or mismatched JWT keys are rejected at startup", () => {
   const missing = join(folder, "nowhere");
   const other = file("other.pub", pem(generateKeyPairSync("rsa", { modulusLength: 2048 }).publicKey, "spki"));

@@ -23,25 +23,47 @@ test("KeyRanges covers single keys, adjacent ranges and open-ended ranges", () =
   expect(new KeyRanges([]).covers("a", "")).toBe(false);
 });
 
-/** Each was answered by etcd's own tree. */
+/**
+ * Recorded from etcd 3.5.16. The first column has a user's permissions, each as a key and a range end. For each key from a to l,
+ * the second column has the lowest range end, up to the key itself, that etcd permitted, or "-" if it permitted none.
+ */
+const INVERTED_RANGES = [
+  ["kl df bi gl de hk de be ag il", "aaaaaeeeeee-"],
+  ["bc ab de dg ad hj il cf be ce fh", "aaaaadeeeii-"],
+  ["jl hl il dk ce fl fg kl fi fk", "--aaaaggggg-"],
+  ["ef hk eg hk gh fi eh gh kl be hj", "-aaaaaaaggi-"],
+  ["cd fk fj fl bd jl", "-aa--aaaaag-"],
+  ["gj eh jl jl hj gj fh bc ce il fg", "-accaaaaahh-"],
+  ["bh jl kl kl fg kl be", "-aaaccc--aa-"],
+  ["jl ad fg ik jl ik hj jk df kl jk", "aaabba-ggaa-"],
+  ["fl bh ci di ch ce ik il ef", "-aaaaaaaeej-"],
+  ["jk ab jk ad ac df hj dg ik", "aaaaae-eee--"],
+  ["il il fi bc jl fj gj bf ad gl jl hl", "aacccaaaahh-"],
+  ["cf jl de gh eh fg fg", "--aaeee--hh-"],
+  ["kl il dj cj jl jl dh fl cg bh fl", "-aaaaaaaaaa-"],
+  ["ij df be ik ab jl jl cf cf ik ce bc", "aaaaa---eej-"],
+  ["be fl fh eg bf bc ah ij ae ei jl", "aaaaaaaaaaa-"],
+  ["dg df eg hj fh", "---aaeegg---"],
+  ["dk ad ah fh kl jl cd hl ae df eg gi", "aaaddddgggg-"],
+  ["ef kl ik ij il jl fh", "----aff-aaj-"],
+  ["ei kl ei hk af gh cd di fi", "aaadaaaaffi-"],
+  ["gi ij kl eh be ij ac bd fi gi", "aaaaaaafa-j-"],
+] as const;
+
 test("an inverted range is covered exactly when etcd's interval tree covers it", () => {
-  const ranges = new KeyRanges([
-    ["d", "j"],
-    ["k", "lx"],
-    ["c", "dx"],
-    ["b", "kx"],
-    ["f", "g"],
-    ["l", "ox"],
-  ]);
-  const held = [
-    ["f", "a"],
-    ["k", "k"],
-    ["m", "l"],
-    ["m", "h"],
-    ["k", "b"],
-    ["z", "b"],
-  ].map(([key = "", end = ""]) => ranges.covers(key, end));
-  expect(held).toEqual([true, true, true, false, false, false]);
+  const letters = Array.from("abcdefghijkl");
+  for (const [permissions, lowestEnds] of INVERTED_RANGES) {
+    const ranges = new KeyRanges(permissions.split(" ").map((pair) => [pair.charAt(0), pair.charAt(1)]));
+    for (const [at, key] of letters.entries()) {
+      const ends = letters.slice(0, at + 1);
+      const lowest = lowestEnds.charAt(at);
+      const permitted = ends.filter((end) => lowest !== "-" && end >= lowest);
+      expect(
+        ends.filter((end) => ranges.covers(key, end)),
+        `${key} with ${permissions}`,
+      ).toEqual(permitted);
+    }
+  }
 });
 
 test("a permission needs a non-empty key and a range end that is empty, open or after the key", () => {

@@ -14,6 +14,7 @@ test("a token TTL of 0 means etcd's default of five minutes", () => {
   const tokens = new SimpleTokens(0);
   tokens.assign("alice", "a.1", 0);
   expect(tokens.userOf("a.1", 299_999)).toBe("alice");
+  expect(tokens.userOf("a.1", 599_999)).toBeUndefined();
 });
 
 test("expired tokens are evicted when a new token is assigned", () => {
