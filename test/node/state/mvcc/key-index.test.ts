@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import type { KeyHistory } from "#node/state/mvcc/key-history.ts";
+import { runToEnd, StepMeter } from "#lib/limits/steps.ts";
+import { ALL_CHANGES, type KeyHistory } from "#node/state/mvcc/key-history.ts";
 import { KeyIndex } from "#node/state/mvcc/key-index.ts";
 
 const keyOf = (number: number): string => String(number).padStart(6, "0");
@@ -125,4 +126,31 @@ test("a search for live keys passes over runs of deleted ones, which still count
   expect([index.countKnown(keyOf(1), keyOf(9000)), index.countKnown(keyOf(300), undefined)]).toEqual([
     8999, 9700,
   ]);
+});
+
+test("counts at old revisions are exact in a large index, also in the middle of a revision and when repeated", () => {
+  const index = new KeyIndex();
+  for (let number = 0; number < 1000; number += 1) index.add(keyOf(number), 2, number);
+  index.tombstone(historyOf(index, keyOf(300)), 3, 0);
+  index.tombstone(historyOf(index, keyOf(301)), 3, 1);
+  index.add(`${keyOf(600)}+`, 4, 0);
+  index.put(historyOf(index, keyOf(300)), 5, 0);
+  index.add(keyOf(1000), 6, 0);
+  const views = [
+    { revision: 1, changes: ALL_CHANGES, count: 0 },
+    { revision: 2, changes: ALL_CHANGES, count: 1000 },
+    { revision: 3, changes: 1, count: 999 },
+    { revision: 3, changes: ALL_CHANGES, count: 998 },
+    { revision: 3, changes: 1, count: 999 },
+    { revision: 4, changes: ALL_CHANGES, count: 999 },
+    { revision: 5, changes: ALL_CHANGES, count: 1000 },
+    { revision: 6, changes: ALL_CHANGES, count: 1001 },
+  ];
+  for (const view of views) {
+    const count = (start: string, end?: string): number =>
+      runToEnd(index.countAt(start, end, view, new StepMeter()));
+    expect([count(""), count("")]).toEqual([view.count, view.count]);
+    for (const middle of [keyOf(256), keyOf(301), keyOf(999)])
+      expect(count("", middle) + count(middle)).toBe(view.count);
+  }
 });

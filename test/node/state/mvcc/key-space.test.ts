@@ -138,3 +138,11 @@ test("a range throws if the backend lacks a revision that the index has", () => 
   backend.deleteRevisions([{ main: 2, sub: 0 }]);
   expect(() => space.range(rangeOf("a"))).toThrow("the backend has no revision 2/0, which the index has");
 });
+
+test("the keyspace counts the revisions that compactions have deleted", () => {
+  const space = runToEnd(KeySpace.opening(new MemoryBackend(), leases()));
+  for (const key of ["a", "a", "a", "b"]) space.put(putOf(key));
+  space.compact(space.revision);
+  while (space.compactSlice());
+  expect(space.compactedCount).toBe(2);
+});

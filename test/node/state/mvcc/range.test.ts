@@ -4,10 +4,19 @@ import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
-import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
+import {
+  encodeRangeResponse,
+  newRangeResponse,
+  type RangeRequest,
+  type RangeResponse,
+  SortOrder,
+  SortTarget,
+} from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 
@@ -189,6 +198,16 @@ describe("a range read in slices", () => {
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
   });
 
+  test("returns every key once and in order, and tells how much memory its rest needs", () => {
+    const space = filledKeySpace(3000, 100);
+    const found = space.openRange(rangeOf(...ALL));
+    space.deleteRange(deleteOf(...ALL));
+    expect(found.source && space.responseSize().addRange(...found.source).bytes).toBeGreaterThan(3000 * 100);
+    while (found.rest?.next().done === false);
+    const keys = found.kvs.map(({ encoded }) => latin1Of(decodeKeyValue(encoded).key));
+    expect(keys).toEqual(Array.from({ length: 3000 }, (_, at) => numberedKey(at)));
+  });
+
   test("delays a later compaction until it ends", () => {
     const space = large();
     const release = space.hold();
@@ -218,5 +237,39 @@ describe("a range read in slices", () => {
       RPC_ERRORS.futureRevision,
     );
     expect(() => space.openRange(rangeOf(...ALL, { sortTarget: 9 }))).toThrow(RPC_ERRORS.invalidSortOption);
+  });
+});
+
+describe("a range of large values", () => {
+  test.for<[string, Partial<RangeRequest>]>([
+    ["all keys", {}],
+    ["a limit in descending order", { limit: 3, sortOrder: SortOrder.descend }],
+    ["keysOnly in the order of the values", { keysOnly: true, sortTarget: SortTarget.value }],
+  ])("with %s knows its encoded length before it reads a large value", ([, request]) => {
+    const space = filledKeySpace(9, 2 ** 20);
+    space.put(putOf("short", "x"));
+    const found = space.openRange(rangeOf(...ALL, request));
+    while (found.measure === undefined && found.rest?.next().done === false);
+    expect(found.kvs.length).toBeLessThanOrEqual(1);
+    const length = found.measure && runToEnd(found.measure);
+    while (found.rest?.next().done === false);
+    expect(length).toBe(encodeRangeResponse(newRangeResponse({ kvs: found.kvs })).length);
+  });
+
+  test("reads one value in each step, and is not measured if it fits into memory", () => {
+    const found = filledKeySpace(3, 200_000).openRange(rangeOf(...ALL));
+    const lengths = [found.kvs.length];
+    while (found.rest?.next().done === false) lengths.push(found.kvs.length);
+    expect([...lengths, found.kvs.length]).toEqual([0, 1, 2, 3]);
+    expect(found.measure).toBeUndefined();
+  });
+
+  test("cannot be sorted by value if the values exceed 64 MiB, but can be sorted by another field", () => {
+    const space = filledKeySpace(64, 2 ** 20);
+    const first = { limit: 1, keysOnly: true, sortOrder: SortOrder.ascend };
+    expect(() => ask(space, { ...first, sortTarget: SortTarget.value })).toThrow(RESPONSE_TOO_LARGE);
+    expect(
+      space.range(rangeOf(...ALL, { ...first, keysOnly: false, sortTarget: SortTarget.version })).count,
+    ).toBe(64);
   });
 });

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import type { OpenRange } from "#node/state/mvcc/range.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import {
   type Compare,
@@ -18,8 +19,9 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
+import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
+import { compareOf, deleteOp, putOf, putOp, rangeOf, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 
 const LEASE = 7n;
 
@@ -254,6 +256,79 @@ test("ignoreValue on a key deleted earlier in the transaction writes an empty va
   expect(run(space, request)).toBe("3:then(deleted 1 @3; put @3; found a= @3)");
 });
 
+test("ignoreLease on a key deleted earlier in the transaction writes the key without a lease", () => {
+  const space = keySpace();
+  space.put(putOf("a", "1", { lease: LEASE }));
+  run(space, txnOf([deleteOp("a", "\0"), putOp("a", "2", { ignoreLease: true })]));
+  const hasNoLease = compareOf("a", { target: CompareTarget.lease, lease: 0n });
+  expect(run(space, txnOf([rangeOp("a")], [hasNoLease]))).toBe("3:then(found a=2 @3)");
+});
+
 test("an empty operation has an empty response", () => {
   expect(keySpace().txn(txnOf([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
+});
+
+test("a dry run rejects an invalid put or range on the chosen path, and changes nothing", () => {
+  const space = keySpace("a");
+  const future = rangeOp("a", "", { revision: 3 });
+  expect(() => space.checkTxnNow(txnOf([putOp("x", "", { lease: 8n })]))).toThrow(RPC_ERRORS.leaseNotFound);
+  expect(() => space.checkTxnNow(txnOf([putOp("x"), future]))).toThrow(RPC_ERRORS.futureRevision);
+  space.checkTxnNow(txnOf([putOp("x")], [], [future]));
+  expect([space.revision, space.keyCount]).toEqual([2, 1]);
+});
+
+test("a long range in a transaction sees only the writes before it, although it is read after all of them", () => {
+  const space = filledKeySpace(600);
+  const count = rangeOp("\0", "\0", { countOnly: true });
+  const last = rangeOp(numberedKey(598), "\0");
+  const outcome = space.txn(
+    txnOf([
+      rangeOp("\0", "\0"),
+      deleteOp(numberedKey(598)),
+      count,
+      last,
+      putOp("x", "1"),
+      count,
+      last,
+      deleteOp("0", "1"),
+    ]),
+    true,
+  );
+  const ranges = ("response" in outcome ? outcome.response.responses : []).flatMap(
+    ({ responseRange }) => (responseRange ?? []) as OpenRange,
+  );
+  expect(ranges.every(({ rest }) => rest !== undefined)).toBe(true);
+  for (const { rest = [] } of ranges) Array.from(rest);
+  expect(ranges.map((range) => `${range.kvs.length} of ${range.count}`)).toEqual([
+    "600 of 600",
+    "0 of 599",
+    "1 of 1",
+    "0 of 600",
+    "2 of 2",
+  ]);
+});
+
+test("a read-only transaction sees one revision, although writes come between its steps", () => {
+  const space = filledKeySpace(3000);
+  const isUnchanged = { target: CompareTarget.version, result: CompareResult.equal, version: 1 };
+  const key = numberedKey(2999);
+  const compares = [compareOf("\0", isUnchanged, "\0"), compareOf(key, isUnchanged)];
+  const steps = space.readTxn(txnOf([rangeOp(key)], compares));
+  const early = space.readTxn(txnOf([rangeOp(key, "", { revision: 3002 })], compares));
+  expect([steps.next().done, early.next().done]).toEqual([false, false]);
+  space.put(putOf(key, "new"));
+  const response = decodeTxnResponse(encodeTxnResponse(runToEnd(steps)));
+  expect(textOf(response)).toBe(`then(found ${key}= @3001)`);
+  expect(() => runToEnd(early)).toThrow(RPC_ERRORS.futureRevision);
+});
+
+test("the metrics count each operation, and a transaction only if it has several", () => {
+  const space = keySpace("ab");
+  space.range(rangeOf("ab"));
+  run(space, txnOf([putOp("c", "1")]));
+  expect(space.counts).toEqual({ ranges: 1, puts: 2, deletes: 0, txns: 0, putBytes: 6 });
+  run(space, txnOf([rangeOp("c"), deleteOp("c")]));
+  run(space, txnOf([deleteOp("c")]));
+  run(space, txnOf([putOp("d"), putOp("e")]));
+  expect(space.counts).toEqual({ ranges: 2, puts: 4, deletes: 2, txns: 2, putBytes: 8 });
 });

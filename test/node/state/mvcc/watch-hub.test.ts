@@ -157,6 +157,24 @@ describe("a watch receiver that is not ready", () => {
     expect([watch.isSynced, lab.hub.unsyncedCount]).toEqual([true, 0]);
   });
 
+  test("gets a batch only once it has room for the batch's size", () => {
+    const lab = new Lab();
+    let room = 100;
+    const watcher = Object.assign(new Watcher(), { hasRoomFor: (bytes: number) => bytes <= room });
+    lab.watch(watcher, "a");
+    for (const value of ["short", "x".repeat(200)]) {
+      lab.put("a", value);
+      lab.hub.flush();
+    }
+    lab.hub.resume(watcher);
+    lab.catchUp();
+    expect(watcher.told.length).toBe(1);
+    room = 1000;
+    lab.hub.resume(watcher);
+    lab.catchUp();
+    expect(watcher.told.map(({ lines }) => lines.length)).toEqual([1, 1]);
+  });
+
   test("stays synced while no event matches its watch", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a");
@@ -302,6 +320,26 @@ describe("catching up from history", () => {
     expect(watchers.every(({ told }) => told.length === 1)).toBe(true);
   });
 
+  test("reaches a watch that is queued behind a whole slice of blocked ones", () => {
+    const [lab, blocked, ready] = [new Lab(), new Watcher(), new Watcher()];
+    lab.put("a", "1");
+    blocked.isReady = false;
+    for (let at = 0; at < 600; at += 1) lab.watch(blocked, "a", { startRevision: 2 });
+    const watch = lab.watch(ready, "a", { startRevision: 2 });
+    lab.catchUp();
+    expect(ready.linesOf(watch)).toEqual(["put a=1 @2 v1"]);
+  });
+
+  test("shares one batch among the watches of the same range", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const batches = new Set<WatchBatch>();
+    watcher.onEvents = (_watch, batch) => void batches.add(batch);
+    lab.put("a", "1");
+    for (let at = 0; at < 3; at += 1) lab.watch(watcher, "a", { startRevision: 2 });
+    lab.catchUp();
+    expect([watcher.told.length, batches.size]).toEqual([3, 1]);
+  });
+
   test("a start before the compact revision fails, and a start at it succeeds", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     for (const value of ["1", "2", "3"]) lab.put("a", value);
@@ -381,4 +419,13 @@ test("when a snapshot replaces the keyspace, its newer events are delivered", ()
   lab.hub.flush();
   expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1", "put b=2 @3 v1", "put c=3 @4 v1"]);
   expect(watcher.linesOf(future)).toEqual([]);
+});
+
+test("the count of pending events has each unflushed event once for each watch", () => {
+  const [lab, watcher] = [new Lab(), new Watcher()];
+  for (const key of ["a", "a", "a", "b"]) lab.watch(watcher, key);
+  for (const key of ["a", "a", "b", "c"]) lab.put(key);
+  expect(lab.hub.pendingCount).toBe(7);
+  lab.hub.flush();
+  expect(lab.hub.pendingCount).toBe(0);
 });

@@ -1,0 +1,18 @@
+/** Keyspaces for tests of sizes and limits. */
+import { runToEnd } from "#lib/limits/steps.ts";
+import { KeySpace } from "#node/state/mvcc/key-space.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { PlainLeases } from "./leases.ts";
+
+/** These keys sort by their number. */
+export const numberedKey = (number: number): string => String(number).padStart(5, "0");
+
+/** Puts the keys from `numberedKey(0)` on, each in a revision of its own. */
+export function filledKeySpace(keys: number, valueBytes = 0): KeySpace {
+  const space = runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
+  const value = new Uint8Array(valueBytes);
+  for (let number = 0; number < keys; number += 1)
+    space.put(newPutRequest({ key: Buffer.from(numberedKey(number)), value }));
+  return space;
+}
