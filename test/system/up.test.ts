@@ -6,7 +6,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync, readlinkSync, writeFi
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd34, type Found, findProgram, QUORATE } from "../support/lab/binaries.ts";
-import { eventually } from "../support/lab/eventually.ts";
+import { PATIENT_VARIABLES } from "../support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import type { Program } from "../support/lab/program.ts";
@@ -78,19 +78,12 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   expect(shown).toHaveLength(1);
   await expect.poll(() => normal(withoutStalls(screenOf(up.output)).join("\n"))).toBe(normal(shown.join("")));
 
-  const shell = new Shell(lab, place, {});
+  const shell = new Shell(lab, place, PATIENT_VARIABLES);
   await shell.run(`ln -s ${join(ROOT, "bin")} bin`);
   const typed = typedIn(PAGE);
   expect(typed.length).toBeGreaterThan(3);
   const before = up.mark();
-  for (const { command, expected } of typed) {
-    // Retry while there is no leader, as a user would.
-    const printed = await eventually(`${command} prints ${expected}`, async () => {
-      const text = await shell.run(command);
-      return normal(text) === normal(expected) ? text : undefined;
-    });
-    expect(normal(printed)).toBe(normal(expected));
-  }
+  for (const { command, expected } of typed) expect(normal(await shell.run(command))).toBe(normal(expected));
   const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
   const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);

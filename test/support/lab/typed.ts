@@ -11,12 +11,18 @@ const CLUSTER_READY = "<!-- test: cluster ready -->";
 const SITES = ["server", "kubernetes", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
+const WAIT = / +# repeat until ready$/;
+/** Recognises the usual commands that change or start something. */
+const CHANGE =
+  /\b(?:put|set|add|remove|promote|enable|create|apply|patch|delete|new|adopt|leave|recover|resize|kill|(?:re)?start|stop) |\/new\b|-X |&$/;
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 
 export interface Typed {
   readonly command: string;
   readonly expected: string;
+  /** Whether the command reads a state that the page waits for. Every other command runs once. */
+  readonly isWait: boolean;
 }
 
 /** `$ ` begins a command and `> ` continues it. All other lines are its output. */
@@ -26,8 +32,16 @@ function commandsOf(block: string): Typed[] {
     const lines = part.trimEnd().split("\n");
     const end = lines.findIndex((line, index) => index > 0 && !line.startsWith("> "));
     const command = lines.slice(0, end === -1 ? undefined : end).map((line) => line.replace(/^> /, ""));
-    return [{ command: command.join("\n"), expected: end === -1 ? "" : lines.slice(end).join("\n") }];
+    return [toTyped(command.join("\n"), end === -1 ? "" : lines.slice(end).join("\n"))];
   });
+}
+
+function toTyped(text: string, expected: string): Typed {
+  const command = text.replace(WAIT, "");
+  const isWait = command !== text;
+  if (isWait && CHANGE.test(command))
+    throw new Error(`only a read may be repeated; wait for a state before this command: ${command}`);
+  return { command, expected, isWait };
 }
 
 /** Turns commands for infra1 into those for infra2 and infra3. A line with `--initial-cluster` stays as it is. */
@@ -62,7 +76,7 @@ export function typedIn(markdown: string): Typed[] {
     if (directive === "repeat") return repeatForOtherMembers(steps[at - 1]?.[2]);
     if (directive !== undefined) return commandsOfDirective(directive);
     if (file === undefined) return commandsOf(block);
-    return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "" }];
+    return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "", isWait: false }];
   });
 }
 

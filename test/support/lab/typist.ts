@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
 import { both, etcd34, etcd35, etcd36, etcd37, findProgram } from "./binaries.ts";
+import { PATIENT_VARIABLES } from "./etcd.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type Lab, openLab } from "./lab.ts";
 import { namespaces, openNamespace } from "./namespace.ts";
@@ -16,13 +17,7 @@ import { Shell } from "./shell.ts";
 import { typedIn } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
 const FAILED = "the command failed with exit code";
-/** A write that fails with such an error may still have been applied. */
-const UNCERTAIN = /deadline exceeded|timed out|leader changed/i;
-/** Such a write is refused with one of these messages when it is repeated. */
-const ALREADY_APPLIED =
-  /already exists|member not found|is not a member|only promote a learner member$|has been compacted|job in progress/im;
 /** A failed assignment can print nothing, like one that succeeds. */
 const ASSIGNMENT = /^\w+=\$\(.*\)$/;
 
@@ -45,9 +40,7 @@ function lastWords(lab: Lab): string {
 export interface Surprise {
   readonly typed: string;
   readonly expected: string;
-  /** The output of the first attempt and of the last retry. */
-  readonly first: string;
-  readonly last: string;
+  readonly printed: string;
 }
 
 /** @returns the first command whose output differs from the document, if any. */
@@ -77,7 +70,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
-  const shell = new Shell(lab, place, { PATH: path.join(":"), NEWEST_ETCD });
+  const shell = new Shell(lab, place, { ...PATIENT_VARIABLES, PATH: path.join(":"), NEWEST_ETCD });
   const surprise = await typeInto(shell, markdown);
   if (surprise !== undefined) console.error(lastWords(lab));
   return surprise;
@@ -95,21 +88,17 @@ async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Su
   const matches = (output: string, page: string) => !output.includes(FAILED) && print.matches(output, page);
   // Some programs, such as vitest, colour their output even without a terminal.
   const run = async (command: string) => stripVTControlCharacters(await shell.run(command));
-  for (const { command, expected } of typedIn(markdown)) {
+  for (const { command, expected, isWait } of typedIn(markdown)) {
     const typed = print
       .command(command)
       .replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &")
       .replace(ASSIGNMENT, (assignment) => `${assignment} || echo ${FAILED} $?`);
-    // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
-    const deadline = Date.now() + RETRY_MS;
-    const first = await run(typed);
-    let [last, isUncertain] = [first, false];
-    for (let attempt = 1; !matches(last, expected); attempt++) {
-      isUncertain ||= UNCERTAIN.test(last);
-      if (isUncertain && ALREADY_APPLIED.test(last)) break;
-      if (Date.now() >= deadline) return { typed, expected, first, last };
+    const deadline = Date.now() + PATIENCE_MS;
+    let printed = await run(typed);
+    for (let attempt = 1; !matches(printed, expected); attempt++) {
+      if (!isWait || Date.now() >= deadline) return { typed, expected, printed };
       // The pauses grow, because most commands start a program.
-      last = await run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
+      printed = await run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
     }
   }
   return undefined;

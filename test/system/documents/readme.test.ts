@@ -7,6 +7,7 @@ import { delimiter, dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
 import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
+import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Print } from "#test/support/lab/print.ts";
 import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
@@ -16,9 +17,6 @@ const ROOT = join(import.meta.dirname, "../../..");
 const README = readFileSync(join(ROOT, "README.md"), "utf8");
 /** A block of commands, and the block of output that follows it. */
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
-
-/** No command is retried, so each must outlast a stall of the machine. */
-const PATIENT_CLIENTS = { ETCDCTL_DIAL_TIMEOUT: "60s", ETCDCTL_COMMAND_TIMEOUT: "60s" };
 
 /** The PATH without the Node that npm scripts use, and without quorate. */
 const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
@@ -54,7 +52,7 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
     "npm start",
   );
 
-  const shell = new Shell(lab, HERE, { ...env, ...PATIENT_CLIENTS });
+  const shell = new Shell(lab, HERE, { ...env, ...PATIENT_VARIABLES });
   await shell.run(`cd '${clone}'`);
   for (const { commands, output } of steps)
     expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);

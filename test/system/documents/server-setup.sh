@@ -1,5 +1,6 @@
 # Prepares a server's shell for the documents, and defines helpers for their hidden commands. It must print nothing.
 command -v node npm quorate
+export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
 ln -s /mnt/release/* /mnt/deploy .
 for address in 192.0.2.53 10.0.1.1{0,1,2}; do ip address add $address dev lo; done
 printf '127.0.0.1 localhost server\n192.0.2.53 discovery.example.com\n' > /etc/hosts

@@ -1,23 +1,28 @@
-/** Checks how the typist repeats commands. Each command here prints the next line of a file. */
-import { expect, test } from "vitest";
+/** Checks which commands the typist repeats. The command here prints the next line of a file. */
+import { expect, type TestContext, test } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Shell } from "#test/support/lab/shell.ts";
-import { typeStrictly } from "#test/support/lab/typist.ts";
+import { typedIn } from "#test/support/lab/typed.ts";
+import { type Surprise, typeStrictly } from "#test/support/lab/typist.ts";
 
-test.for([
-  [
-    "a write that timed out is done if its repetition is refused",
-    "request timed out,already exists,created",
-    "created",
-  ],
-  ["a refusal without a timeout is repeated", "already exists,created,unused", "unused"],
-] as const)("%s", async ([, outputs, left], context) => {
+async function type(context: TestContext, comment: string): Promise<Surprise | undefined> {
   const [lab] = openLab(context, findProgram("sed"));
   const shell = new Shell(lab, HERE, {});
-  await shell.run(`echo '${outputs}' | tr , '\\n' > outputs`);
-  expect(
-    await typeStrictly(shell, "```console\n$ head -1 outputs; sed -i 1d outputs\ncreated\n```"),
-  ).toBeUndefined();
-  expect(await shell.run("cat outputs")).toBe(left);
+  await shell.run("printf '%s\\n' starting ready > outputs");
+  return typeStrictly(shell, `\`\`\`console\n$ head -1 outputs; sed -i 1d outputs${comment}\nready\n\`\`\``);
+}
+
+test("a command of a document runs once", async (context) => {
+  expect(await type(context, "")).toMatchObject({ expected: "ready", printed: "starting" });
+});
+
+test("a command that waits for a state is repeated until it prints the documented output", async (context) => {
+  expect(await type(context, "   # repeat until ready")).toBeUndefined();
+});
+
+test("a document cannot ask for a write to be repeated", () => {
+  expect(() => typedIn("```console\n$ etcdctl put a b   # repeat until ready\nOK\n```")).toThrow(
+    "only a read",
+  );
 });
