@@ -19,6 +19,7 @@ export class Compactor {
   readonly #recorder: Watcher;
   readonly #random: Random;
   readonly #hasEtcd: boolean;
+  #holds = 0;
 
   /**
    * @param recorder The watcher that must not miss any event.
@@ -32,11 +33,21 @@ export class Compactor {
     this.#hasEtcd = hasEtcd;
   }
 
+  /** Requests no further compaction until `work` has ended. One that has begun goes on. */
+  async holdDuring<T>(work: () => Promise<T>): Promise<T> {
+    this.#holds++;
+    try {
+      return await work();
+    } finally {
+      this.#holds--;
+    }
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await pause(this.#random.below(PAUSE_MS), signal);
       const news = this.#recorder.told - this.last;
-      if (news <= 0) continue;
+      if (news <= 0 || this.#holds > 0) continue;
       const revision = this.last + 1 + this.#random.below(news);
       if (this.#hasEtcd && this.#recorder.sawDeletion(revision)) continue;
       this.last = revision;

@@ -143,14 +143,18 @@ class Load {
     const { nodes } = this.#members;
     const [first] = nodes;
     if (first === undefined) return;
-    const hashes = await eventually("all nodes hash the same revisions", async () => {
+    const askHashes = async (): Promise<string[] | undefined> => {
       const revision = (await askHash(first, 0)).header?.revision ?? 0;
       const answers = await Promise.all(nodes.map((node) => askHash(node, revision)));
       const isComparable = new Set(answers.map(({ compactRevision }) => compactRevision)).size === 1;
       // At a compaction's revision, a member may answer with the hash that it stored for the compaction.
       if (!isComparable || revision <= this.#compactor.last) return undefined;
       return answers.map(({ hash }) => `${hash} at revision ${revision}`);
-    });
+    };
+    // If hashing takes longer than the pause between two compactions, the next one would always pass the revision.
+    const hashes = await this.#compactor.holdDuring(() =>
+      eventually("all nodes hash the same revisions", askHashes),
+    );
     if (new Set(hashes).size > 1)
       throw new Error(`after a restart, the nodes have the hashes ${hashes.join(", ")}`);
   }
