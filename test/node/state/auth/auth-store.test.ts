@@ -418,11 +418,11 @@ test("a revocation removes only the role or the permission that it names", () =>
 
 test("a permission for one key does not give access to the keys after it", () => {
   const { auth, grant } = enabled();
-  grant("reader", write, "k");
+  grant("reader", write, "K");
   const alice = auth.callerNamed("alice");
-  auth.checkKey(alice, "write", "k");
-  expect(() => auth.checkKey(alice, "write", "k\0")).toThrow(RPC_ERRORS.permissionDenied);
-  expect(() => auth.checkWrite(alice, bytesOfLatin1("k"), bytesOfLatin1("l"))).toThrow(
+  auth.checkKey(alice, "write", "K");
+  expect(() => auth.checkKey(alice, "write", "K\0")).toThrow(RPC_ERRORS.permissionDenied);
+  expect(() => auth.checkWrite(alice, bytesOfLatin1("K"), bytesOfLatin1("L"))).toThrow(
     RPC_ERRORS.permissionDenied,
   );
 });
