@@ -1,5 +1,6 @@
 /** An idempotency key across restarts, front ends and the end of its token. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import type { Registry } from "#discovery/registry/registry.ts";
 import { idempotencyOf } from "#discovery/rules/idempotency.ts";
 import { storedBytes } from "#discovery/rules/stored-size.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
@@ -13,8 +14,10 @@ const REQUEST = { ...PLAIN, ...idempotencyOf("k".repeat(32), PLAIN).hashes };
 function setUp() {
   const [folder, clock] = [temporaryFolder(), { now: NOW }];
   const now = (): number => clock.now;
+  const registries: Registry[] = [];
   const open = async (gcIntervalMs = 0) => {
     const registry = await openTestRegistry(folder);
+    registries.push(registry);
     const discovery = await createDiscovery({
       registry,
       now,
@@ -25,7 +28,7 @@ function setUp() {
     onTestFinished(() => discovery.close());
     return discovery;
   };
-  return { open, clock };
+  return { open, clock, registries };
 }
 
 test("the hashes of an idempotency key never change, because stored tokens depend on them", () => {
@@ -48,11 +51,13 @@ test("an idempotency key finds its token, and later its tombstone, after a resta
 });
 
 test("an idempotency key whose tombstone was dropped creates a token with another URL", async () => {
-  const { open, clock } = setUp();
+  const { open, clock, registries } = setUp();
   const discovery = await open(10);
   const { cluster } = await discovery.createOnce(REQUEST);
   clock.now += 2 * HOUR_MS;
-  const again = await vi.waitFor(() => discovery.createOnce(REQUEST), { timeout: 60_000 });
+  const findToken = () => registries[0]?.tokenOfIdempotencyHash(REQUEST.idempotencyHash ?? "");
+  await expect.poll(findToken, { interval: 5 }).toBeUndefined();
+  const again = await discovery.createOnce(REQUEST);
   expect(again.created).toBe(true);
   expect(again.cluster.token).not.toBe(cluster.token);
 });
