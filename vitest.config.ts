@@ -39,8 +39,9 @@ const BOTH_STORES = {
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/cli/commands/serve.test.ts",
-    "test/interop/discovery/**/!(clients|signed-only|token-refusals|token-wire).test.ts",
+    "test/interop/discovery/{conformance,token-bootstrap}.test.ts",
   ],
+  system: ["test/interop/discovery/**/{discovery-v3,lost-registry,secondaries,token-restart}.test.ts"],
 };
 
 const CORES = availableParallelism();
@@ -127,6 +128,7 @@ export default defineConfig({
         ...programs,
         exclude: [...ALONE, ...SMOKE.cluster, ...SMOKE.alone],
       }),
+      project("system-etcd-store", system, BOTH_STORES.system, etcdStore),
       project("system-smoke", system, SMOKE.cluster),
       project("system-alone", alone, ALONE, { maxConcurrency: 1 }),
       project("system-alone-smoke", alone, SMOKE.alone, { maxConcurrency: 1 }),
