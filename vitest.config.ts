@@ -52,13 +52,13 @@ const CORES = availableParallelism();
  */
 const STAGES = {
   // The extra worker uses the time in which another waits for a timer or the disk.
-  quick: { order: 0, maxWorkers: CORES + 1, testTimeout: 180_000 },
-  clusters: { order: 1, maxWorkers: CORES, testTimeout: 180_000 },
-  stress: { order: 2, maxWorkers: CORES, testTimeout: 400_000 },
-  interop: { order: 3, maxWorkers: CORES, testTimeout: 400_000 },
+  quick: { order: 0, maxWorkers: CORES + 1, testTimeout: 60_000 },
+  clusters: { order: 1, maxWorkers: CORES, testTimeout: 60_000 },
+  stress: { order: 2, maxWorkers: CORES, testTimeout: 180_000 },
+  interop: { order: 3, maxWorkers: CORES, testTimeout: 180_000 },
   // Some of these tests follow a cluster for minutes, or install quorate from scratch.
-  system: { order: 3, maxWorkers: CORES, testTimeout: 900_000 },
-  alone: { order: 4, maxWorkers: 1, testTimeout: 900_000 },
+  system: { order: 3, maxWorkers: CORES, testTimeout: 360_000 },
+  alone: { order: 4, maxWorkers: 1, testTimeout: 360_000 },
 };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
@@ -87,8 +87,8 @@ function project(
       maxWorkers,
       sequence: { groupOrder: order },
       testTimeout,
-      hookTimeout: 120_000,
-      expect: { poll: { timeout: 120_000 } },
+      hookTimeout: 60_000,
+      expect: { poll: { timeout: 45_000 } },
       ...options,
     },
   };

@@ -255,7 +255,7 @@ describe("the DNS server fails to start", () => {
   });
 });
 
-test("the server keeps answering after random datagrams", { timeout: 120_000 }, async () => {
+test("the server keeps answering after random datagrams", async () => {
   const { at } = await start();
   const client = udp(at);
   const valid = queryFor("infra0.example.com", "A", 0xbeef);

@@ -12,8 +12,8 @@ import { flagsOf } from "#test/system/v3-faults/flags.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
 import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
 
-/** The scenario is long, and machines may be slow. */
-const TIMEOUT_MS = 600_000;
+/** The scenario is long. */
+const TIMEOUT_MS = 360_000;
 
 test("an etcd cluster is replaced member by member with quorate nodes under load, and back", {
   timeout: TIMEOUT_MS,

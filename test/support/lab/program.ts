@@ -6,10 +6,10 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** The default time limit for expected output or an exit. It is generous because CI has two slow cores. */
-export const PATIENCE_MS = 120_000;
-/** The time limit for a program that downloads, builds or computes. Such work can take minutes on a busy machine. */
-export const LONG_PATIENCE_MS = 600_000;
+/** The default time limit for expected output or an exit. */
+export const PATIENCE_MS = 60_000;
+/** The time limit for a program that downloads, builds or computes. */
+export const LONG_PATIENCE_MS = 240_000;
 /** The time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 10_000;
 /** The number of output lines in a failure message. */

@@ -59,7 +59,7 @@ test("the status page updates its revision live, and draws a chart of writes", a
   const revision = page.locator(".pairs div", { hasText: "Revision" }).locator("dd");
   const before = Number(await revision.innerText());
   await ask(http, "kv/put", { key: btoa("k"), value: btoa("v") });
-  await revision.filter({ hasText: String(before + 1) }).waitFor({ timeout: 120_000 });
+  await revision.filter({ hasText: String(before + 1) }).waitFor();
   const chart = page.getByRole("img", { name: /^Writes in the last minutes: now / });
   await chart.waitFor();
   expect(await chart.locator("polyline").getAttribute("points")).toMatch(/^[\d.]+,[\d.]+/);

@@ -21,7 +21,7 @@ const RELEASES = {
   previous: previousNode,
 };
 
-export const LONG = { timeout: 600_000 };
+export const LONG = { timeout: 360_000 };
 
 type Name = MinorVersion | "quorate" | "previous";
 

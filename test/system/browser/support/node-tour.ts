@@ -33,7 +33,7 @@ export async function tourNode(
     await take(name);
   };
   const takeWhen = async (text: RegExp, name: string): Promise<void> => {
-    await page.getByText(text).first().waitFor({ timeout: 120_000 });
+    await page.getByText(text).first().waitFor();
     await take(name);
   };
   await takeWhen(/No lag/, "node-status");
