@@ -111,6 +111,9 @@ export class LeaveProcess implements ShrinkingCluster {
       check(isUrgent || leader?.id !== id, "no-election", `member ${id} still leads`);
       check(isUrgent || !isJoining, "one-at-a-time", `member ${id} leaves while another joins`);
     }
-    return this.#process.send(() => cluster.remove(id), true);
+    this.#world.removingId = id;
+    return this.#process
+      .send(() => cluster.remove(id), true)
+      .finally(() => (this.#world.removingId = undefined));
   }
 }

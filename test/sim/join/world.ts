@@ -67,6 +67,8 @@ export class JoinWorld {
   isOperating = false;
   /** When the operator last read the members under the lock. It may then remove any of them without looking again. */
   rosterAt = -Infinity;
+  /** The member whose removal the operator has sent. If that is delayed, it may hit a learner that has become a voter. */
+  removingId: bigint | undefined;
   readonly #enabled: readonly Fault[];
 
   constructor(seed: number, keptLines: number) {
@@ -148,7 +150,11 @@ export class JoinWorld {
     const { voters, members } = this.cluster;
     const safe = voters.filter(
       (each) =>
-        each !== member && each.runs && !this.left.has(each.id) && this.time.now - each.deadAt > DOOMED_MS,
+        each !== member &&
+        each.id !== this.removingId &&
+        each.runs &&
+        !this.left.has(each.id) &&
+        this.time.now - each.deadAt > DOOMED_MS,
     );
     const leaving = this.time.now - this.rosterAt <= SURVEY_VALID_MS ? 1 : 0;
     return safe.length - leaving > (members.length - leaving) / 2;
