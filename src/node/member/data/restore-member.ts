@@ -16,6 +16,7 @@ import {
 import { BboltReader } from "#node/storage/bbolt/reader.ts";
 import { layOutFile } from "#node/storage/bbolt/writer.ts";
 import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
+import type { Wal } from "#node/storage/wal/ports.ts";
 import { createWal } from "#node/storage/wal/wal.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
@@ -82,10 +83,10 @@ export async function restoreMember({
 
   const folder = await SnapshotFolder.open(snapshots, silentLogger);
   await folder.save({ index, term, confState, data } satisfies Snapshot);
-  const hardState = { term, vote: first.id, commit: index };
+  const founding = { entries, hardState: { term, vote: first.id, commit: index } };
   const metadata = { nodeId: own.id, clusterId: founded.id };
-  const initial = { snapshot: { index, term, confState }, entries, hardState };
-  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, initial);
+  const markSnapshot = (log: Wal): Promise<void> => log.mark({ index, term, confState });
+  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, founding, markSnapshot);
   await wal.close();
   return revision;
 }

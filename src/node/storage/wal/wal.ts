@@ -25,21 +25,17 @@ export function walExists(directory: string): boolean {
   }
 }
 
-/** The contents of a new log. */
-export interface InitialWrite extends WalWrite {
-  /** The snapshot that the member starts from, if any. */
-  readonly snapshot?: SnapshotMark | undefined;
-}
-
 /**
  * Creates the log of a new member as `<directory>.tmp`, and renames it once it is durable.
  * @param initial The first write. After a crash, the log either has all of it or does not exist.
+ * @param writeMore Adds synced records that the log must never be without, such as the mark of a restored snapshot.
  * @throws EnvironmentError wal_open
  */
 export async function createWal(
   options: WalOptions,
   metadata: Metadata,
-  initial: InitialWrite = { entries: [], hardState: undefined },
+  initial: WalWrite = { entries: [], hardState: undefined },
+  writeMore?: (wal: Wal) => Promise<void>,
 ): Promise<Wal> {
   const directory = resolve(options.directory);
   const temporary = `${directory}.tmp`;
@@ -67,8 +63,8 @@ export async function createWal(
       lastIndex: 0,
     });
     try {
-      if (initial.snapshot !== undefined) await wal.mark(initial.snapshot);
       await wal.append([initial], true);
+      await writeMore?.(wal);
       await syncDirectory(temporary);
       await rename(temporary, directory);
       await syncDirectory(dirname(directory));

@@ -74,16 +74,11 @@ export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> 
     await saved.save({ index, term, confState, data });
   }
   await copyDatabase(from.snapshots, to.snapshots, member);
-  const initial = {
-    snapshot: snapshot === undefined ? undefined : { index, term, confState },
-    entries: entries.map(translateEntry),
-    hardState,
-  };
-  const wal = await createWal(
-    { directory: to.wal, logger: silentLogger },
-    { nodeId: id, clusterId },
-    initial,
-  );
+  const options = { directory: to.wal, logger: silentLogger };
+  const wal = await createWal(options, { nodeId: id, clusterId }, undefined, async (log) => {
+    if (snapshot !== undefined) await log.mark({ index, term, confState });
+    await log.append([{ entries: entries.map(translateEntry), hardState }], true);
+  });
   await wal.close();
 }
 
