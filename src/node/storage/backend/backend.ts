@@ -73,7 +73,7 @@ export interface Backend {
   commit(): void;
   /**
    * Ensures that neither the open transaction nor a later one is stored, not even by `close`. Call it after a failure,
-   * which may have interrupted an entry. The next start then replays that entry, as after a crash.
+   * which may have interrupted an entry. The next start then replays that entry, as after a crash. `makeDurable` rejects from then on.
    */
   stopCommitting(): void;
 

@@ -264,6 +264,7 @@ export class SqliteBackend implements Backend {
   }
 
   async makeDurable(): Promise<number> {
+    assert(this.#isCommitting, () => "cannot make the database durable after the member has failed");
     this.commit();
     const { index } = this.#consistent;
     await this.#call("sync");
