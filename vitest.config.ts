@@ -118,7 +118,11 @@ export default defineConfig({
         exclude: [NOT_QUICK, ISOLATED, MOCKED, ...CLUSTERS, "test/sim/**"],
       }),
 
-      project("stress", stress, ["test/stress/**/*.test.ts"], { isolate: true }),
+      project("stress", stress, ["test/stress/**/*.test.ts"], { exclude: [MOCKED], isolate: true }),
+      project("stress-mocked", stress, ["test/stress/**/*.mocked.test.ts"], {
+        isolate: true,
+        experimental: {},
+      }),
       project("stress-etcd-store", stress, BOTH_STORES.stress, { ...etcdStore, isolate: true }),
 
       project("interop", interop, ["test/interop/**/*.test.ts"], programs),

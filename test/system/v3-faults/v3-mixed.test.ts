@@ -8,9 +8,9 @@ import { expect, test } from "vitest";
 import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { flagsOf } from "#test/system/v3-faults/flags.ts";
-import { runV3Faults } from "#test/system/v3-faults/run.ts";
-import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
+import { flagsOf } from "./flags.ts";
+import { runV3Faults } from "./run.ts";
+import { replace, shareLife } from "./shared-life.ts";
 
 /** The scenario is long. */
 const TIMEOUT_MS = 360_000;
