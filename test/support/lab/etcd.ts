@@ -151,6 +151,8 @@ export async function dataGoesInAndOut(
 ): Promise<void> {
   const [first, last] = [members[0]?.clientUrl ?? "", members.at(-1)?.clientUrl ?? ""];
   const value = `written through ${first}`;
+  // The caller may just have killed the leader.
+  await allHealthy(members);
   await etcdctl(lab, etcd, [first], "3", "put", "in-v3", value);
   await etcdctl(lab, etcd, [first], "2", "set", "/in-v2", value);
   const got = [
