@@ -5,6 +5,9 @@ import { addedMember } from "#node/membership/founding.ts";
 import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";
 import { decideVersion } from "#node/membership/version.ts";
+import { MemberVersions } from "#node/replica/member-versions.ts";
+import type { ReplicaSettings } from "#node/replica/replica-options.ts";
+import type { ReplicatedState } from "#node/replica/replicated-state.ts";
 import { EntryType } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";
@@ -78,6 +81,23 @@ test.for([
 ] as const)("pinned to %s and next to %s, a node presents %s", ([pinned, followed, expected]) => {
   expect(presentedVersion(versionRange(pinned), [followed])).toBe(expected);
 });
+
+test.for([
+  [1, 3, true],
+  [2, 4, true],
+  [2, 3, false],
+] as const)(
+  "if %i of %i voters have run, a commit needs an unknown voter: %s",
+  ([known, voters, expected]) => {
+    const members = Array.from({ length: voters }, (_, at) => ({
+      ...addedMember([`http://m${at}:2380`], false, 1),
+      name: at < known ? `m${at}` : "",
+    }));
+    const settings = { connections: connections(new Map()) } as unknown as ReplicaSettings;
+    const state = { cluster: { members } } as unknown as ReplicatedState;
+    expect(new MemberVersions(settings, state).needsUnknownVoter).toBe(expected);
+  },
+);
 
 test("a new member that still presents 3.5 does not lower the version", () => {
   expect(decideVersion("3.6.0", ["3.6.14", "3.5.16"])).toBeUndefined();
