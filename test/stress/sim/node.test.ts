@@ -3,8 +3,8 @@ import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
 import { Report } from "#test/sim/report.ts";
 
-/** A slice of what `npm run sim` runs. */
-const SEEDS = 150;
+/** A slice of what `npm run sim` runs. The rarest state, a member that applies its own removal, occurs 7 times in it. */
+const SEEDS = 300;
 
 test(`${SEEDS} node simulations have no violation, and cover every fault and state`, () => {
   const report = new Report(NODE_STATES);
