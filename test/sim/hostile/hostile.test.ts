@@ -8,3 +8,11 @@ test("the simulation of a hostile service gives the same run for the same seed",
   expect((await runHostileSeed(3, 10)).hash).toBe(hash);
   expect((await runHostileSeed(4)).hash).not.toBe(hash);
 });
+
+test("`quorate adopt` heals a token that the service has falsely called deleted and then lost", async () => {
+  const seed = 520_896_022;
+  const { failure, lines, states } = await runHostileSeed(seed, 100);
+  expect(failure, `replay: npm run sim -- --of hostile --seed ${seed} --trace`).toBeUndefined();
+  expect(lines.join("\n")).toContain("operator: runs `quorate adopt`");
+  expect(states.healed).toBe(1);
+});

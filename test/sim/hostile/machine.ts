@@ -159,6 +159,7 @@ export class Machine {
     const { time } = world;
     const { site, member } = started;
     world.addresses.set(this.#url, started);
+    world.memories.set(member, this.#memory);
     this.#set("up");
     if (member.isLearner) await new JoinProcess(site, this.#url, member).replacement.finish(this.#self);
     const readCluster = async (): Promise<ReturnType<Site["read"]>> =>

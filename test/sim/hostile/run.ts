@@ -1,10 +1,13 @@
 /** Runs one seed of a signed token whose service lies. Then the service turns honest, and the token's cluster must heal. */
+import { adoptCluster } from "#client/signed/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
+import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { sameMembers } from "#wire/signed/messages.ts";
 import { TICK_MS } from "../join/model-cluster.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Machine } from "./machine.ts";
+import type { Site } from "./site.ts";
 import { FAULTY_MS, type HostileState, HostileWorld, SETTLED_MS, START, WINDOW_MS } from "./world.ts";
 
 const HEALING_MS = 600_000;
@@ -55,14 +58,31 @@ async function runUntilHealed(world: HostileWorld): Promise<void> {
     const [{ report }, site] = [honest, world.followed];
     if (report !== undefined && site?.isViable) {
       const running = site.cluster.voters.filter(({ runs }) => runs).length;
-      if (running >= report.size && sameMembers(report.members, site.members))
-        return world.states.add("healed");
+      const isReported = sameMembers(report.members, site.members) && !world.believesDeletion(site);
+      if (running >= report.size && isReported) return world.states.add("healed");
       continue;
     }
     // Only an operator can help a token whose cluster has lost its quorum, or was never founded.
     const viable = [...sites.values()].filter(({ isViable }) => isViable);
     if (viable.length === 0 || (sites.size > 1 && time.now > SETTLED_MS)) return;
+    const misled = viable.find((each) => world.believesDeletion(each));
+    if (misled !== undefined && honest.state === undefined && time.now > SETTLED_MS)
+      await adopt(world, misled);
   }
+}
+
+/**
+ * The operator runs `quorate adopt`. If the service claims that the token was deleted and then loses it, the members
+ * cannot tell that from a real deletion that the service has forgotten, so they must not create the token again.
+ */
+async function adopt(world: HostileWorld, site: Site): Promise<void> {
+  const member = must(
+    site.cluster.voters.find(({ runs }) => runs),
+    () => "no voter runs",
+  );
+  const token = world.connect("operator", () => Promise.resolve());
+  world.note("operator: runs `quorate adopt`");
+  await adoptCluster({ token, readCluster: () => Promise.resolve(site.read(member)) }, { supersedes: false });
 }
 
 /** One place of an auto-scaling group. The places beyond the token's size start later, inside or after the window. */

@@ -1,4 +1,5 @@
 /** The state of one simulated signed token: its service, which may lie, its machines and the clusters that they found. */
+import type { ReportMemory } from "#client/signed/report-memory.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { HostileService, LIES, type Lie, TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
 import type { HttpClient } from "#wire/client/http-client.ts";
@@ -69,12 +70,16 @@ export class HostileWorld {
   readonly sites = new Map<bigint, Site>();
   /** Every peer URL that a machine has had, and the member that has it now. */
   readonly addresses = new Map<string, Started | undefined>();
+  /** What each member's reporter keeps on its disk. */
+  readonly memories = new Map<ModelMember, ReportMemory>();
   /** Whether the service has neither lied nor lost anything so far. */
   isFaithful = true;
   readonly #hostile: HostileService;
   readonly #accidents: readonly Accident[];
   readonly #lies: readonly Lie[];
   readonly #hasPlan: boolean;
+  /** The clients that the service has told that the token was deleted, which is always a lie here. */
+  readonly #toldDeleted = new Set<string>();
   #liePermille = 0;
   #backup: HonestService["state"];
 
@@ -100,6 +105,15 @@ export class HostileWorld {
   get followed(): Site | undefined {
     const { report } = this.honest;
     return report && this.sites.get(BigInt(`0x${report.clusterId}`));
+  }
+
+  /** Whether every running voter believes the service's claim that the token was deleted. */
+  believesDeletion({ cluster }: Site): boolean {
+    const running = cluster.voters.filter(({ runs }) => runs);
+    const believes = (member: ModelMember): boolean =>
+      this.memories.get(member)?.isDeleted === true &&
+      member.peerUrls.some((url) => this.#toldDeleted.has(url));
+    return cluster.hasQuorum && running.every(believes);
   }
 
   note(text: string): void {
@@ -141,6 +155,7 @@ export class HostileWorld {
       const answer = await this.#hostile.answer(lie, client, content.body?.toString(), (body) =>
         Promise.resolve(this.#upstream(body)),
       );
+      if (answer.status === 410) this.#toldDeleted.add(client);
       this.note(`${client}: ${content.method} gets ${answer.status}, ${lie ?? "the truth"}`);
       await travel();
       if (this.strikes("lostResponse", 20)) fail("no response");
