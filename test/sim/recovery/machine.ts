@@ -300,14 +300,18 @@ export class Machine {
 
   #checkFirst(cluster: ModelCluster): void {
     const { clusters, isFaithful, states } = this.#world;
-    const { generation, replaces = [] } = must(cluster.first, () => "nothing is proposed");
+    const { generation } = must(cluster.first, () => "nothing is proposed");
     const says = `${this.url} begins generation ${generation} at revision ${cluster.revision}`;
     this.#note(says);
     if (generation > 2) states.add("secondRecovery");
-    for (const other of clusters) {
-      if (isFaithful) check(other.first?.generation !== generation, "one-cluster", says);
-      if (isFaithful) check(replaces.includes(other.id), "replaces-all", `${says}, and forgets ${other.id}`);
-      if (isFaithful) check(cluster.revision > other.revision, "revisions-advance", says);
+    for (const other of isFaithful ? clusters : []) {
+      check(other.first?.generation !== generation, "one-cluster", says);
+      // A machine that crashed after its report was accepted may install its data after a later recovery.
+      const isLate = (other.first?.generation ?? 1) > generation;
+      const [older, newer] = isLate ? [cluster, other] : [other, cluster];
+      const isReplaced = newer.first?.replaces?.includes(older.id) === true;
+      check(isReplaced, "replaces-all", `${says}, and ${newer.id} does not replace ${older.id}`);
+      check(newer.revision > older.revision, "revisions-advance", says);
     }
     clusters.push(cluster);
   }

@@ -25,3 +25,11 @@ test("simulated clusters recover from disasters, and cover every lie, fault and 
   }
   expect(missing()).toEqual([]);
 });
+
+test.each([
+  ["keeps the later report on its disk", 908_567_340],
+  ["after a crash lets the cluster heal", 908_570_265],
+])("a machine that installs an already replaced cluster %s", async (_, seed) => {
+  const { failure } = await runRecoverySeed(seed);
+  expect(failure, `replay: npm run sim -- --of recovery --seed ${seed} --trace`).toBeUndefined();
+});

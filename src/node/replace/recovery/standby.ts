@@ -192,6 +192,9 @@ export class Standby {
     if (isAccepted) disk.install();
     else disk.discard();
     this.#member = disk.member();
+    // A later recovery may have replaced the installed cluster already. Keep its report, so that the member cannot
+    // start while the service is down.
+    if (isAccepted && this.#report !== undefined && this.#isReplaced()) disk.keep(this.#report);
     return isAccepted;
   }
 
