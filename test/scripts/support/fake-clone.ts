@@ -42,7 +42,8 @@ const MICROMAMBA = `
   fs.appendFileSync("micromamba.log", args.join(" ") + "\\n");
   const bin = args[args.indexOf("--prefix") + 1] + "/bin";
   fs.mkdirSync(bin, { recursive: true });
-  const program = '#!/bin/sh\\nFETCHED=conda exec "' + process.execPath + '" "$@"';
+  const start = '"' + process.execPath + '" --require "' + process.cwd() + '/own-path.cjs" "$@"';
+  const program = '#!/bin/sh\\nFETCHED=conda OWN_PATH="$0" exec ' + start;
   for (const name of ["node", "openssl"]) fs.writeFileSync(bin + "/" + name, program, { mode: 0o755 });
   console.log("Transaction starting");
   eval(process.env.ON_CREATE ?? "");`;
@@ -89,6 +90,8 @@ export class FakeClone {
 
   addMicromamba(): this {
     this.write("micromamba.cjs", MICROMAMBA);
+    // The setup recognises a fetched Node by its path.
+    this.write("own-path.cjs", 'process.execPath = require("node:fs").realpathSync(process.env.OWN_PATH);');
     this.write("path/micromamba", `#!/bin/sh\nexec "${process.execPath}" micromamba.cjs "$@"`);
     return this;
   }

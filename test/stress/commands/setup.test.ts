@@ -1,5 +1,5 @@
 /** scripts/with-node.cjs and scripts/setup. test/system/fresh-clone.test.ts tries them with the real npm and micromamba. */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Outcome } from "#test/cli/support/command.ts";
@@ -258,6 +258,17 @@ describe.each([
     expect([clone.has(BUILT), clone.npmCommands.length]).toEqual([true, 1]);
     clone.write("scripts/setup/set-up.cjs", "throw new Error('a later start must not pay for the setup');");
     expect(await clone.launch()).toMatchObject({ code: 0, stdout, stderr: "" });
+  });
+
+  test("installs again after a pull has changed the dependencies", async () => {
+    const clone = new FakeClone(version).addMicromamba();
+    await clone.launch();
+    // Some shells compare whole seconds.
+    utimesSync(join(clone.folder, "node_modules/.package-lock.json"), 1, 1);
+    expect(await clone.launch()).toMatchObject({ code: 0, stdout, stderr: "" });
+    clone.write("package-lock.json", '{"packages":{"":{},"node_modules/new":{"version":"1.0.0"}}}');
+    expect(await clone.launch()).toMatchObject({ code: 0, stdout });
+    expect(clone.npmCommands).toHaveLength(2);
   });
 
   test("passes on the arguments and the exit code unchanged", async () => {
