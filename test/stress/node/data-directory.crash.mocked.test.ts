@@ -2,18 +2,22 @@
  * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, so that every
  * operation happens where `folderStorage` sees it.
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, globSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { hasCode } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
+import { RecoveryFolder } from "#node/replace/recovery/recovery-folder.ts";
 import { defragmentFile } from "#node/storage/backend/defragment-file.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
 import { newestGeneration, removeGeneration } from "#node/storage/backend/generations.ts";
 import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
+import { walExists } from "#node/storage/wal/wal.ts";
+import { report } from "#test/discovery/support/signed-messages.ts";
 import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
 import {
   drawWrites,
@@ -26,10 +30,14 @@ import {
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { folderStorage } from "#test/support/folder-storage.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
 import { SEED } from "#test/support/seed.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { copyMember } from "#tools/ctl/commands/backup.ts";
+import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
@@ -51,12 +59,21 @@ const readSnapshot = (bytes: Uint8Array): Promise<V3State> => readState(openV3(l
 async function startMember(): Promise<{ dataDir: string; snap: string; member: StoredMember }> {
   const dataDir = temporaryFolder();
   const member = await StoredMember.found(dataDir);
+  for (const name of ["kept", "deleted"])
+    await member.write(
+      { authUserAdd: newAuthUserAddRequest({ name, password: name }) },
+      { authRoleAdd: { name } },
+    );
   await member.write({ put: putOf("deleted", "old") }, ...drawSome(15), { deleteRange: deleteOf("deleted") });
   await member.write({ put: putOf("kept") });
   await member.write(compaction(member.model.revision));
   for (let slices = random.between(2, 4); slices > 0; slices -= 1) member.machine.kv.compactSlice(1);
   await member.cutLog();
-  await member.write(...drawSome(2));
+  await member.write(
+    ...drawSome(2),
+    { authUserDelete: { name: "deleted" } },
+    { authRoleDelete: { role: "deleted" } },
+  );
   return { dataDir, snap: join(dataDir, "member/snap"), member };
 }
 
@@ -253,3 +270,79 @@ test("a copy by `ctl backup` that is cut short never starts with part of the dat
   );
   expect(started).toEqual(member.model.state);
 });
+
+test("a restore with a separate --wal-dir never starts with part of the data", async () => {
+  const { snap, member } = await startMember();
+  await member.close();
+  const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
+  const locate = (root: string) => ({ dataDir: join(root, "data"), walDir: join(root, "wal") });
+  const root = temporaryFolder();
+  const start = (copy: string): Promise<V3State> | "unfinished" => {
+    const { dataDir, walDir } = locate(copy);
+    return walExists(walDir) ? readMember(dataDir, `--wal-dir=${walDir}`) : "unfinished";
+  };
+  await crashAtEveryStep<string, V3State | "unfinished">({
+    storage: folderStorage(root),
+    run: () => restoreMember({ path, founded: CLUSTER, name: "default", ...locate(root), bumpTo: undefined }),
+    model: () => ["unfinished" as const, member.model.state],
+    crashed: { "a start": start },
+  });
+  expect(await start(root)).toEqual(member.model.state);
+});
+
+test.for(["data/member/wal", "wal"])(
+  "a recovery that is cut short leaves the old or the new cluster, and keeps the old data (log in %s)",
+  async (walPath) => {
+    const { dataDir, member } = await startMember();
+    await member.close();
+    const root = temporaryFolder();
+    cpSync(dataDir, join(root, "data"), { recursive: true });
+    renameSync(join(root, "data/member/wal"), join(root, walPath));
+    const key = new TokenKey();
+    const open = (folder: string): RecoveryFolder => {
+      const config = nodeConfig(`--data-dir=${join(folder, "data")}`, `--wal-dir=${join(folder, walPath)}`);
+      return new RecoveryFolder({
+        config,
+        key,
+        backups: () => Promise.resolve(undefined),
+        logger: silentLogger,
+      });
+    };
+    const { state } = member.model;
+    const oldCluster = { clusterId: formatId(CLUSTER.id), keys: state.keys, aside: [] as V3State[] };
+    let allowed = [oldCluster];
+
+    /** Does what a machine does at its start, if the token has not followed a new cluster. */
+    const restart = async (copy: string): Promise<typeof oldCluster> => {
+      const disk = open(copy);
+      if (disk.proposal()?.isAccepted) disk.install();
+      else disk.discard();
+      const { keys } = await readMember(join(copy, "data"), `--wal-dir=${join(copy, walPath)}`);
+      const aside: V3State[] = [];
+      for (const snap of globSync(join(copy, "data/aside-*/member/snap"))) {
+        const [log] = globSync([join(snap, "../wal"), join(copy, "wal.aside-*")]);
+        aside.push(await readMember(join(snap, "../.."), `--wal-dir=${log}`));
+      }
+      return { clusterId: open(copy).member()?.clusterId ?? "none", keys, aside };
+    };
+    const steps = await crashAtEveryStep({
+      storage: folderStorage(root),
+      run: async () => {
+        const disk = open(root);
+        const { cluster } = await disk.stage(
+          state.revision,
+          () => true,
+          (latest) => latest + 1000,
+        );
+        disk.propose(report(0, 1, cluster));
+        const newCluster = { clusterId: cluster.clusterId, keys: state.keys, aside: [state] };
+        allowed = [oldCluster, newCluster];
+        disk.install();
+        allowed = [newCluster];
+      },
+      model: () => allowed,
+      crashed: { "a restart": restart },
+    });
+    expect(steps.join("\n")).toContain("created data/recovery/accepted");
+  },
+);

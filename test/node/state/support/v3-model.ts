@@ -19,7 +19,7 @@ import { deleteOf, putOf, rangeOf } from "../mvcc/support/requests.ts";
 
 export type Request = Partial<InternalRaftRequest>;
 
-/** All that clients and other members can see of a keyspace and its leases. */
+/** All that clients and other members can see of a keyspace and its leases, and the names of its users and roles. */
 export interface V3State {
   readonly revision: number;
   readonly compactRevision: number;
@@ -30,6 +30,8 @@ export interface V3State {
   readonly events: readonly string[];
   /** Each lease with its keys. */
   readonly leases: readonly string[];
+  readonly users: readonly string[];
+  readonly roles: readonly string[];
   /** HashKV at the oldest and the current revision. */
   readonly hashes: readonly number[];
 }
@@ -62,6 +64,8 @@ export function applyEntry(machine: V3Machine, request: Request, index: number, 
 /** Keeps every revision, and never works in steps. */
 export class V3Model {
   readonly #leases = new Set<bigint>();
+  readonly #users = new Set<string>();
+  readonly #roles = new Set<string>();
   readonly #keys = new Model(this.#leases);
   #state: V3State | undefined;
 
@@ -74,7 +78,9 @@ export class V3Model {
     return this.#state;
   }
 
-  apply({ put, deleteRange, txn, compaction, leaseGrant, leaseRevoke }: Request): void {
+  apply(request: Request): void {
+    const { put, deleteRange, txn, compaction, leaseGrant, leaseRevoke } = request;
+    const { authUserAdd, authUserDelete, authRoleAdd, authRoleDelete } = request;
     const keys = this.#keys;
     this.#state = undefined;
     try {
@@ -84,6 +90,10 @@ export class V3Model {
       if (compaction) keys.compact(compaction.revision);
       if (leaseGrant) this.#leases.add(leaseGrant.id);
       if (leaseRevoke && this.#leases.delete(leaseRevoke.id)) keys.deleteKeys(this.#findKeys(leaseRevoke.id));
+      if (authUserAdd) this.#users.add(authUserAdd.name);
+      if (authUserDelete) this.#users.delete(authUserDelete.name);
+      if (authRoleAdd) this.#roles.add(authRoleAdd.name);
+      if (authRoleDelete) this.#roles.delete(authRoleDelete.role);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
     }
@@ -112,13 +122,15 @@ export class V3Model {
       oldestKeys: this.#keys.all(oldest).map(describeKey),
       events: everything.revisions(oldest).map(({ main, value }) => describeEvent(main, value)),
       leases: [...this.#leases].map((id) => `${id}: ${this.#findKeys(id).join(" ")}`).toSorted(),
+      users: [...this.#users].toSorted(),
+      roles: [...this.#roles].toSorted(),
       hashes: [oldest, revision].map((at) => hashKvOf(everything, at, compactRevision)),
     };
   }
 }
 
 /** Reads the state as a member's clients do. The hashes come from the backend, and the rest from the index. */
-export async function readState({ kv, lessor, backend }: V3Machine): Promise<V3State> {
+export async function readState({ kv, lessor, auth, backend }: V3Machine): Promise<V3State> {
   const { revision, compactRevision } = kv;
   const oldest = Math.max(1, compactRevision);
   const listKeys = (at: number): string[] => {
@@ -136,6 +148,8 @@ export async function readState({ kv, lessor, backend }: V3Machine): Promise<V3S
       leases: runToEnd(lessor.list())
         .map((id) => `${id}: ${lessor.keysOf(id)?.toSorted().join(" ")}`)
         .toSorted(),
+      users: auth.userNames,
+      roles: auth.roleNames,
       hashes: [await view.hashKv(oldest, compactRevision), await view.hashKv(revision, compactRevision)],
     };
   } finally {
