@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { FaceClient, utf8 } from "#test/discovery/v3/client.ts";
 import { etcd34, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
@@ -54,10 +54,11 @@ test("many networks cannot fill a small store, and a compaction frees their hist
   expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
   expect(await ctl("alarm", "list")).toBe("");
   // The front end frees the older half of the history at each compaction that it sees.
-  await eventually("a token is created", async () => {
+  await onceAccepted(/the registry is nearly full/, async () => {
     await ctl("put", "any", "");
     await compact(ctl);
-    return (await create(2000)).ok || undefined;
+    const response = await create(2000);
+    if (!response.ok) throw new Error(await response.text());
   });
 });
 

@@ -33,7 +33,7 @@ export async function eventually<T>(
 }
 
 /**
- * Makes a change that etcd accepts only in a state that it does not show, such as "the learner is in sync".
+ * Makes a change that a server accepts only in a state that it does not show, such as "the learner is in sync".
  * @param notYet The rejection that says so. It proves that nothing has changed, so any other error is thrown at once.
  */
 export async function onceAccepted<T>(notYet: RegExp, change: () => Promise<T>): Promise<T> {

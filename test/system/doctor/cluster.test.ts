@@ -81,13 +81,15 @@ async function oldAndFar(peerUrl: string): Promise<string> {
 /** Writes until the quota is exhausted. */
 async function fill({ clientUrl }: ClusterMember): Promise<void> {
   const value = Buffer.alloc(900_000).toString("base64");
-  await eventually("the keyspace is full", async () => {
+  for (;;) {
     const answer = await fetch(`${clientUrl}/v3/kv/put`, {
       method: "POST",
       body: JSON.stringify({ key: "eA==", value }),
     });
-    return (await answer.text()).includes("database space exceeded") || undefined;
-  });
+    const text = await answer.text();
+    if (text.includes("database space exceeded")) return;
+    if (!answer.ok) throw new Error(text);
+  }
 }
 
 test("doctor finds clock skew, a removed member and an unstarted member in a mixed cluster", async (context) => {

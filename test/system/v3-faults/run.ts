@@ -7,15 +7,18 @@ import { type Ask, ask, shown } from "#test/interop/v3/differential/rpcs.ts";
 import type { Server } from "#test/interop/v3/differential/server.ts";
 import { FOLDERS } from "#test/linearizability/v3/calls.ts";
 import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/linearizability/v3/check.ts";
-import { checkGrants, GUEST, ROOT } from "#test/linearizability/v3/grants.ts";
+import { checkGrants, GUEST, ROOT, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Change } from "#test/linearizability/v3/keyspace.ts";
+import { bytesOf } from "#test/linearizability/v3/requests.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import {
   encodeAuthRoleListRequest,
   encodeAuthUserGetRequest,
   encodeHashKVRequest,
   encodeLeaseLeasesRequest,
+  encodeRangeRequest,
   type HashKVResponse,
+  newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { Administrator } from "./administrator.ts";
 import { askAs } from "./calls.ts";
@@ -192,7 +195,13 @@ class Load {
     const puts = [...FOLDERS, LEASED].map(
       (folder) => ({ type: "put", key: `${folder}end`, value: "end" }) as const,
     );
-    return eventually("a last write", () => this.#judge.call({ conditions: [], success: puts, failure: [] }));
+    // A linearizable read shows that the member has a leader, and that the writer is logged in there.
+    const read = ask("range", encodeRangeRequest, newRangeRequest({ key: bytesOf(`${LEASED}end`) }));
+    await eventually("every member serves the writer", () => this.#answers(read, WRITER));
+    const revision = await this.#judge.call({ conditions: [], success: puts, failure: [] });
+    if (revision === undefined)
+      throw new Error("a write failed, although the faults have ended and every member serves reads");
+    return revision;
   }
 
   #log(last: number): Log {
@@ -243,10 +252,10 @@ class Load {
   }
 
   /** Returns every member's response without its identity. */
-  #answers(request: Ask): Promise<readonly string[]> {
+  #answers(request: Ask, user = ROOT): Promise<readonly string[]> {
     return Promise.all(
       this.#members.all.map(async (server) => {
-        const reply = await askAs(server, ROOT, request);
+        const reply = await askAs(server, user, request);
         if (reply.type !== "answered") throw new Error(shown(reply));
         const { header, ...rest } = reply.message as { readonly header?: { readonly revision: number } };
         return `${shown(rest)} at revision ${header?.revision}`;
