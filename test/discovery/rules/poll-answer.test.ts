@@ -56,6 +56,11 @@ describe("after a member is deleted, a long poll", () => {
     });
   });
 
+  test("for that member waits only if it begins after the deletion", () => {
+    expect(answerFromHistory(after, idOf(2), 6)).toEqual({ type: "stale" });
+    expect(answerFromHistory(after, idOf(2), 7)).toEqual({ type: "none" });
+  });
+
   test("for that member is stale, unless the member has registered again", () => {
     expect(answerFromHistory(after, idOf(2), 4)).toEqual({ type: "stale" });
     expect(answerFromHistory(registered(after, request(2)), idOf(2), 4)).toMatchObject({ type: "event" });
