@@ -37,6 +37,13 @@ test.each([
   [PROXIES, "10.9.0.1", "[2001:db8::5]:5678", "2001:db8::5"],
   [PROXIES, "10.9.0.1", "::ffff:1.2.3.4", "1.2.3.4"],
   [[], "::ffff:10.0.0.1", undefined, "10.0.0.1"],
+  [PROXIES, "10.9.0.1", "[2001:db8::5]", "2001:db8::5"],
+  // The last group of an IPv6 address is not a port.
+  [PROXIES, "10.9.0.1", "2001:db8:1:2:3:4:5:6", "2001:db8:1:2:3:4:5:6"],
+  [PROXIES, "10.9.0.1", "2001:470::5", "2001:470::5"],
+  // An IPv4 client has one address however it is written, and NAT64 does not make another client pass for it.
+  [PROXIES, "10.9.0.1", "::ffff:102:304", "1.2.3.4"],
+  [PROXIES, "10.9.0.1", "64:ff9b::1.2.3.4", "64:ff9b::102:304"],
   [[], "fe80::1%eth0", undefined, "fe80::1"],
 ])("proxies %j, socket %s, X-Forwarded-For %j give client %s", (trusted, socket, header, client) => {
   expect(addressOf(trusted, socket, header)).toBe(client);

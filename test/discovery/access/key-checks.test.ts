@@ -122,3 +122,14 @@ test("a name has only its own keys, so one admin cannot sign a session in anothe
   const keys = new KeyFile(writeKeys(`a ${ADMIN}\nb ${OWNER}`), silentLogger);
   expect([keys.digestsOf("a"), keys.digestsOf("c")]).toEqual([[digestOf(ADMIN)], []]);
 });
+
+test("the log learns which admin changes a token, and which address has sent a wrong key", () => {
+  const rejected: unknown[] = [];
+  const events = { keyRefused: (caller: unknown) => void rejected.push(caller) };
+  const access = new Access({ adminKeyFile: writeKeys(`ops ${ADMIN}`) }, silentLogger, events);
+  expect(access.owner({ from, key: ADMIN }, TOKENS.owned)).toEqual({ from, keyName: "ops" });
+  expect(() => access.admin({ from, key: "wrong" })).toThrow(
+    expect.objectContaining({ code: "key_required" }),
+  );
+  expect(rejected).toEqual([{ from }]);
+});

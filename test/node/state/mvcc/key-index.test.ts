@@ -76,6 +76,27 @@ test("the key index stays sorted and counts correctly under random puts and dele
   );
 });
 
+test.each([1, 100, 10_000])(
+  "compactions that thin the index out keep all live keys, with %i histories per slice",
+  (historiesMax) => {
+    const index = new KeyIndex();
+    let live = Array.from({ length: 2000 }, (_, number) => keyOf(number));
+    let main = 1;
+    for (const key of live) put(index, key, ++main);
+    // From the second round on, neighbouring chunks are small enough to be merged.
+    while (live.length > 1) {
+      for (const [at, key] of live.entries())
+        if (at % 3 !== 1) index.tombstone(historyOf(index, key), ++main, 0);
+      live = live.filter((_, at) => at % 3 === 1);
+      compactAll(index, ++main, historiesMax);
+      expect(keysFrom(index, "", undefined)).toEqual(live);
+      expect(live.map((key) => index.get(key)?.key)).toEqual(live);
+      expect(live.map((key) => index.countLive("", key))).toEqual([...live.keys()]);
+      expect(index.countKnown("", undefined)).toBe(live.length);
+    }
+  },
+);
+
 test("keys inserted in order are found and counted in any subrange", () => {
   const index = new KeyIndex();
   for (let number = 0; number < 2000; number += 1) index.add(keyOf(number), number + 2, 0);

@@ -18,7 +18,7 @@ import {
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
+import { deleteOf, putOf, putOp, rangeOf, txnOf } from "./support/requests.ts";
 
 function keySpace(): KeySpace {
   return runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
@@ -247,10 +247,11 @@ describe("a range of large values", () => {
     ["keysOnly in the order of the values", { keysOnly: true, sortTarget: SortTarget.value }],
   ])("with %s knows its encoded length before it reads a large value", ([, request]) => {
     const space = filledKeySpace(9, 2 ** 20);
-    space.put(putOf("short", "x"));
+    space.txn(txnOf([putOp("short", "x"), putOp("second of its revision", "y")]), false);
     const found = space.openRange(rangeOf(...ALL, request));
     while (found.measure === undefined && found.rest?.next().done === false);
-    expect(found.kvs.length).toBeLessThanOrEqual(1);
+    // Only the two short values may have been read.
+    expect(found.kvs.length).toBeLessThanOrEqual(2);
     const length = found.measure && runToEnd(found.measure);
     while (found.rest?.next().done === false);
     expect(length).toBe(encodeRangeResponse(newRangeResponse({ kvs: found.kvs })).length);
