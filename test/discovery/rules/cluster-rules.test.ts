@@ -524,6 +524,11 @@ describe("mixing v2 and v3 discovery", () => {
     expect(warningsOf(after).filter((text) => text.includes("discovery URL"))).toEqual([]);
   });
 
+  test("does not let a v3 member take the ID under which a declared member is stored", () => {
+    const cluster = newCluster(2, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
+    expect(refusalOf(() => register(cluster, v3(2, { id: idOf(1) }))).code).toBe("member_exists");
+  });
+
   test("does not allow a v3 member to be deleted", () => {
     const cluster = registered(newCluster(3), v3(1));
     expect(refusalOf(() => removeMember(cluster, v3(1).id, { now: NOW, nextIndex: 9 })).code).toBe(
