@@ -4,9 +4,9 @@
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { acceptingName } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import type { NodeConfig } from "./config/node-config.ts";
 
 export function acceptingDomain(
   options: ClientTls["options"],

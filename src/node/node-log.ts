@@ -2,14 +2,14 @@
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { isatty } from "node:tty";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { EarlyLogger } from "#etcd/config/read-node-config.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { createLogger, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
-import type { NodeConfig } from "./config/node-config.ts";
-import type { EarlyLogger } from "./config/read-node-config.ts";
 import { nodeWording } from "./node-wording.ts";
 
 interface Output {
@@ -25,7 +25,7 @@ export function earlyLogger(): EarlyLogger {
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
   const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named(
-    "node/config",
+    "etcd/config",
   );
   return {
     ...logger,

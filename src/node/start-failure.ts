@@ -1,9 +1,9 @@
 /** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { NodeConfig } from "./config/node-config.ts";
 
 /** The last line is the reason. */
 export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {

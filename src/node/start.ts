@@ -4,6 +4,7 @@
  */
 
 import { Registry } from "@prometheus-io/client";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
@@ -21,7 +22,6 @@ import { GRPC_OVERHEAD_BYTES } from "./api/v3/context.ts";
 import { Gateway } from "./api/v3/gateway/gateway.ts";
 import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
-import type { NodeConfig } from "./config/node-config.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { hasMemberData } from "./member/data/has-member-data.ts";
@@ -39,7 +39,7 @@ import { versionRange } from "./membership/presented-version.ts";
 import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "./state/auth/auth-tokens.ts";
-import { loadSqlite } from "./storage/backend/sqlite-file.ts";
+import { loadSqlite } from "./storage/sqlite-file.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;

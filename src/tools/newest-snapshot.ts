@@ -1,9 +1,9 @@
 /** Finds the snapshot that a stopped member would start from. It only reads. */
 import { readFileSync } from "node:fs";
+import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
+import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
+import { validMarks } from "#etcd/wal/wal.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import type { DataPaths } from "#node/member/data/data-paths.ts";
-import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
-import { validMarks } from "#node/storage/wal/wal.ts";
 import type { Snapshot } from "#raft/message.ts";
 
 /** Skips damaged files as a start does, but without renaming them. */

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { must } from "#lib/assert.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { findCommand } from "#tools/ctl/command-line/find-command.ts";
 import { ROOT } from "#tools/ctl/commands.ts";

@@ -11,7 +11,7 @@ const root = join(import.meta.dirname, "../../src");
 
 /** The modules of a folder from top to bottom, `.` for its own files. A module imports from lower rows only. */
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["client", "raft"], ["wire"], ["lib"]],
+  ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["etcd"], ["client", "raft"], ["wire"], ["lib"]],
   cli: [["."], ["commands"], ["support"]],
   tools: [["doctor", "up"], ["ctl", "join", "leave", "recover"], ["."]],
   discovery: [
@@ -33,10 +33,9 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["membership"],
     ["state"],
     ["storage"],
-    ["config"],
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
-  "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
+  etcd: [["data-dir"], ["bbolt", "config", "members", "snap", "wal"]],
   wire: [
     ["backup"],
     ["discovery", "signed"],

@@ -18,7 +18,7 @@ const AT_START = [
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
-  "src/node/config/node-file.ts",
+  "src/etcd/config/node-file.ts",
   "src/node/state/auth/bcrypt.ts",
   "src/node/state/auth/jwt-tokens.ts",
   // A member lists its backups as soon as it has started.

@@ -1,8 +1,8 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { acceptingDomain } from "#node/accepting-domain.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** A certificate for these names, as far as the check is concerned. */
 const named = (...names: string[]): PeerCertificate =>

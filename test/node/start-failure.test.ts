@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {

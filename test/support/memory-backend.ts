@@ -10,12 +10,12 @@ import {
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
-} from "#node/storage/backend/backend.ts";
-import { bboltFileOf } from "#node/storage/backend/bbolt-contents.ts";
-import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#node/storage/backend/consistent-index.ts";
-import type { Contents, RevisionSize } from "#node/storage/backend/contents.ts";
-import { hashKvOf, hashOf } from "#node/storage/backend/hashes.ts";
-import { compareRevisions, uint64Bytes } from "#node/storage/backend/revision-key.ts";
+} from "#node/storage/backend.ts";
+import { bboltFileOf } from "#node/storage/bbolt-contents.ts";
+import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#node/storage/consistent-index.ts";
+import type { Contents, RevisionSize } from "#node/storage/contents.ts";
+import { hashKvOf, hashOf } from "#node/storage/hashes.ts";
+import { compareRevisions, uint64Bytes } from "#node/storage/revision-key.ts";
 
 /** The assumed overhead of an item in a file, besides its key and value. */
 const ITEM_BYTES = 16;

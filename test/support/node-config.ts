@@ -1,8 +1,8 @@
 /** Builds a node's configuration from command-line flags. */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
 
 /** @param flags `--name=value`. */
 export function nodeConfig(...flags: readonly string[]): NodeConfig {

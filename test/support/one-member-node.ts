@@ -2,8 +2,9 @@
  * A one-member cluster without log, disk or peers: a real v2 store behind the API's port. Proposals are applied
  * immediately, and keys expire only when the test calls `expire`.
  */
+
+import type { Member } from "#etcd/members/member.ts";
 import { type NodePort, type RaftStatus } from "#node/api/v2/node-port.ts";
-import type { Member } from "#node/membership/member.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";

@@ -3,7 +3,7 @@
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { LessorOptions } from "#node/state/lease/lessor.ts";
 import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
-import { type Backend, BUCKETS } from "#node/storage/backend/backend.ts";
+import { type Backend, BUCKETS } from "#node/storage/backend.ts";
 import { MemoryBackend } from "./memory-backend.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };

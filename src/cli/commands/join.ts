@@ -1,6 +1,10 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
 import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { forgetProxy, inaccessible } from "#etcd/data-dir/data-dir.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -9,10 +13,6 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { forgetProxy, inaccessible } from "#node/data-dir.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { accompanyMember } from "#node/replace/accompany-member.ts";
 import { Joiner, type Start } from "#node/replace/joiner.ts";

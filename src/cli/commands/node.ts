@@ -5,6 +5,11 @@
 
 import { once } from "node:events";
 import { flushCompileCache } from "node:module";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { nodeHelpGroups } from "#etcd/config/node-help.ts";
+import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { forgetProxy, openDataDir } from "#etcd/data-dir/data-dir.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
@@ -16,11 +21,6 @@ import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { nodeHelpGroups } from "#node/config/node-help.ts";
-import { OWN_FLAGS } from "#node/config/quorate-variables.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
-import { forgetProxy, openDataDir } from "#node/data-dir.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { earlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";

@@ -1,5 +1,5 @@
 /** The part of a member's state that both client APIs read. */
-import type { Member } from "../membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 
 export interface MemberStatus {
   readonly memberId: bigint;

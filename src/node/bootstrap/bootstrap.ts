@@ -12,19 +12,19 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#client/registration/token-protocol.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import { foundCluster } from "../membership/founding.ts";
-import type { Member } from "../membership/member.ts";
 import { newestSupported } from "../membership/presented-version.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { joinExisting } from "./join-existing.ts";
-import { registrationMark, removeRegistrationMark } from "./registration-mark.ts";
 import { srvMembers } from "./srv-members.ts";
 
 export type Bootstrap =

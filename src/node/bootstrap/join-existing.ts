@@ -4,12 +4,12 @@
  */
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import { checkUnique, ownUrls } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { firstAnswer } from "./first-answer.ts";

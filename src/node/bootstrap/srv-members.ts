@@ -9,12 +9,12 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { type SrvRequest, type SrvTools, srvCluster } from "#client/srv.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { lookupFailure, nameServerAdvice, servedAddresses } from "#lib/resolver.ts";
 import { matchesHost } from "#wire/pki/host-name.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 
 /** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function srvMembers(

@@ -1,8 +1,8 @@
 /** Proposes compactions on a schedule while this member is the leader. */
 
+import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { AutoCompaction } from "../config/v3-config.ts";
 import { type CompactionPlan, compactionPlan } from "../replica/auto-compaction.ts";
 import { type Engine } from "./engine.ts";
 

@@ -1,7 +1,8 @@
 /** Starts and stops a member's timers. Most of the tasks run only on the leader. */
+
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
 import type { Engine } from "./engine.ts";
 import { electionTicksOf, hastenFirstElection } from "./first-election.ts";

@@ -3,12 +3,12 @@
  * `server/etcdserver/corrupt.go`.
  */
 
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
 import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
 

@@ -4,6 +4,10 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { V3Config } from "#etcd/config/v3-config.ts";
+import type { Member } from "#etcd/members/member.ts";
+import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import type { Wal } from "#etcd/wal/ports.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
@@ -18,8 +22,6 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import { asRpc } from "../api/v3/as-rpc.ts";
 import type { V3NodePort } from "../api/v3/node-port.ts";
-import type { V3Config } from "../config/v3-config.ts";
-import type { Member } from "../membership/member.ts";
 import { versionTooLow } from "../membership/version.ts";
 import type { PeerStats } from "../peer/stats.ts";
 import { type PeerTransport } from "../peer/transport.ts";
@@ -33,8 +35,6 @@ import type { WatchHub } from "../state/mvcc/watch-hub.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
-import type { Wal } from "../storage/wal/ports.ts";
 import { AppliedWaits } from "./applied-waits.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 import { BackendMaintenance } from "./maintenance/backend-maintenance.ts";

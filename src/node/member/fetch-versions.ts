@@ -1,8 +1,9 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
+
+import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import { getVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */

@@ -3,10 +3,10 @@
  * in etcd, one member of a new cluster campaigns immediately.
  */
 import { setTimeout } from "node:timers/promises";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { FOUNDING_TERM } from "#etcd/members/founding.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import { FOUNDING_TERM } from "../membership/founding.ts";
 import type { Engine } from "./engine.ts";
 
 /** How long a broken connection to a leader can go unnoticed (rafthttp.ConnReadTimeout). */

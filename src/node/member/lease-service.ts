@@ -4,12 +4,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "#etcd/members/member.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
-import type { Member } from "../membership/member.ts";
 import { type Failed } from "../peer/lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";

@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
@@ -19,7 +20,6 @@ import {
 import type { ListenAddress } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
 const HEADER_BYTES_MAX = 1024 * 1024 + 4096;

@@ -3,15 +3,15 @@
  * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { addedMember } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterPort } from "../api/v3/node-port.ts";
-import { addedMember } from "../membership/founding.ts";
-import type { Member } from "../membership/member.ts";
-import { encodeMemberContext, encodePromoteContext } from "../membership/member-json.ts";
 import {
   type ClusterHealth,
   checkAdd,

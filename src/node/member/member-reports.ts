@@ -1,8 +1,9 @@
 /** Collects the members' versions and lags for the status page. It sends requests only while a page is rendered. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { VERSION } from "#lib/version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
-import type { Member } from "../membership/member.ts";
 import type { PeerReport } from "../peer/ports.ts";
 
 /** Any client may load the status page, so each peer is asked at most this often. */

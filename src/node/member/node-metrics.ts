@@ -4,9 +4,9 @@
  */
 
 import type { Registry } from "@prometheus-io/client";
+import { FEATURE_GATES, FEATURES, type Features } from "#etcd/config/feature-gates.ts";
 import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { FEATURE_GATES, FEATURES, type Features } from "../config/feature-gates.ts";
 import type { ApplyMeter } from "../replica/replica-options.ts";
 import type { CompactionMetrics } from "./maintenance/compaction.ts";
 

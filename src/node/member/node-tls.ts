@@ -3,6 +3,7 @@
  * Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
  */
 import { join } from "node:path";
+import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
@@ -12,7 +13,6 @@ import { type TlsProtocol } from "#wire/pki/secure-context.ts";
 import { selfSigned } from "#wire/pki/self-signed.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
-import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
 type SideConfig = Pick<
   NodeConfig,

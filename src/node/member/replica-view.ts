@@ -1,6 +1,7 @@
 /** A live, read-only view of a replica. The ports of both client APIs build on it. */
+
+import type { Member } from "#etcd/members/member.ts";
 import type { MemberStatus } from "../api/member-status.ts";
-import type { Member } from "../membership/member.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 

@@ -1,12 +1,12 @@
 /** Assembles the services that run on the engine, and the ports through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
 import { leaseState, renewLease } from "../peer/lease-http.ts";

@@ -1,9 +1,9 @@
 /** Implements the v2 API's port: etcd's v2 statistics, and the checks that only v2 requests need. */
 
+import type { Member } from "#etcd/members/member.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { type NodePort, type RaftStatus } from "../api/v2/node-port.ts";
-import type { Member } from "../membership/member.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { TreeStore } from "../state/v2store/tree-store.ts";

@@ -3,9 +3,9 @@
  * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
+import type { Member } from "#etcd/members/member.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { MemberVersions } from "../replica/member-versions.ts";

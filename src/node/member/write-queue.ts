@@ -3,11 +3,11 @@
  * them in groups. Only a received snapshot delays later writes, until its file, WAL mark and hard state are durable.
  */
 
+import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import type { Wal } from "#etcd/wal/ports.ts";
 import type { Snapshot } from "#raft/message.ts";
 import type { DiskWrite } from "../replica/effects.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
-import type { Wal } from "../storage/wal/ports.ts";
 
 export interface WriteListener {
   /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */

@@ -4,14 +4,7 @@
  * `server/etcdserver/{server,apply_v2}.go`.
  */
 
-import { assert } from "#lib/assert.ts";
-import { RefusedError } from "#lib/errors.ts";
-import type { ConfChangeV1 } from "#raft/conf.ts";
-import type { Request } from "#wire/proto/request.ts";
-import type { Event, NodeView } from "../state/v2store/event.ts";
-import type { Nanoseconds, TreeStore, TtlOptions } from "../state/v2store/tree-store.ts";
-import { V2Error } from "../state/v2store/v2-error.ts";
-import type { Attributes, Member } from "./member.ts";
+import type { Attributes, Member } from "#etcd/members/member.ts";
 import {
   compareMembers,
   decodeContext,
@@ -19,7 +12,14 @@ import {
   parseRaftAttributes,
   renderAttributes,
   renderRaftAttributes,
-} from "./member-json.ts";
+} from "#etcd/members/member-json.ts";
+import { assert } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { ConfChangeV1 } from "#raft/conf.ts";
+import type { Request } from "#wire/proto/request.ts";
+import type { Event, NodeView } from "../state/v2store/event.ts";
+import type { Nanoseconds, TreeStore, TtlOptions } from "../state/v2store/tree-store.ts";
+import { V2Error } from "../state/v2store/v2-error.ts";
 import type { ChangeRefusal } from "./refusal.ts";
 import {
   attributesKey,

@@ -2,10 +2,11 @@
  * `--force-new-cluster`: recovers from a lost quorum by removing all other members. Pure. Source: etcd
  * `server/etcdserver/raft.go` (restartAsStandaloneNode, getIDs, createConfigChangeEnts).
  */
+
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { type ConfState, compareIds, confChangeV1 } from "#raft/conf.ts";
 import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "#raft/message.ts";
-import { encodeMemberContext } from "./member-json.ts";
 
 /**
  * Placeholder URLs for a member that must add itself again. `member update` corrects it. etcd has only the first, and

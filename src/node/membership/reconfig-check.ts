@@ -3,7 +3,7 @@
  * returns the reason to refuse, if any. Pure. Source: etcd `server/etcdserver/server.go` (mayAddMember,
  * mayRemoveMember, mayPromoteMember, isLearnerReady), `util.go`, `api/membership/cluster.go` (IsReadyTo…).
  */
-import type { Member } from "./member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { CheckRefusal } from "./refusal.ts";
 
 /** A member is healthy once it has been connected for this long. */

@@ -2,12 +2,13 @@
  * Requests to peer URLs outside Raft: the member list, versions, downgrade status and learner promotion. Source: etcd
  * `server/etcdserver/cluster_util.go`.
  */
+
+import type { Member } from "#etcd/members/member.ts";
+import { parseMembers } from "#etcd/members/member-json.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import type { Member } from "../membership/member.ts";
-import { parseMembers } from "../membership/member-json.ts";
 import { CHANGE_REFUSALS, CHECK_REFUSALS } from "../membership/refusal.ts";
 import type { PromoteResult } from "./ports.ts";
 

@@ -1,10 +1,10 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { renderMembers } from "#etcd/members/member-json.ts";
 import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { renderMembers } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";
 import { PROMOTE_REFUSALS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";

@@ -4,10 +4,10 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
-import type { Member } from "../membership/member.ts";
 import type { PeerStats } from "./stats.ts";
 
 export interface PeerSink {

@@ -3,12 +3,12 @@
  * `server/etcdmain/etcd.go` `startProxy`.
  */
 import { join } from "node:path";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { openClientListeners } from "../member/listeners.ts";
 import { isEmpty, openTlsSide } from "../member/node-tls.ts";
 import { ClusterFile } from "./cluster-file.ts";

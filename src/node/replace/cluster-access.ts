@@ -1,12 +1,12 @@
 /** The credentials for the member API, and the rules for where they may go. */
 
+import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import type { ConnectionOptions } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
 /** The flags for the member API. They read etcdctl's variables, so that one environment serves both programs. */
 export const ACCESS_FLAGS = {

@@ -1,9 +1,9 @@
 /** Chooses the next step of a machine without data whose cluster already runs (docs/internals/replacement.md). Pure. */
 
 import type { Registrant } from "#client/registration/rules.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import type { Observation } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 

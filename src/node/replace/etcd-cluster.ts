@@ -1,10 +1,10 @@
 /** Implements RunningCluster through one connection to one verified member. No call is repeated, here or elsewhere. */
 
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { Auth, Cluster } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import { type ClusterAccess, clusterAccess } from "./cluster-access.ts";
 import { explained } from "./explained.ts";
 import { LEFT_KEY } from "./join-record.ts";

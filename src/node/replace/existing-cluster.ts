@@ -1,8 +1,8 @@
 /** Builds `--initial-cluster` for a running cluster. Pure. */
 
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 
 /** The other members are named by ID, because their names may be empty or equal. etcd matches them by URL. */
 export function existingCluster(

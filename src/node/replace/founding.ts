@@ -5,6 +5,8 @@
  */
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
 import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, hasCode, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
@@ -16,8 +18,6 @@ import {
   type Report,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
-import { foundCluster } from "../membership/founding.ts";
-import type { Member } from "../membership/member.ts";
 import { type JoinClock, type JoinLogger, waitLog } from "./wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */

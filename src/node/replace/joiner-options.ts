@@ -1,5 +1,5 @@
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import type { Credentials } from "./cluster-access.ts";
 
 /** A machine's settings, for its join and for all work beside its member. */

@@ -1,4 +1,6 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is repeated. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
@@ -7,7 +9,6 @@ import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Operation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
-import type { Member } from "../membership/member.ts";
 import { alarmAdvice } from "./alarm-advice.ts";
 import { votersOf } from "./decide-join.ts";
 import { explained } from "./explained.ts";

@@ -1,5 +1,6 @@
 /** Connects `quorate node` with a join URL to the Joiner. */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import {
@@ -9,7 +10,6 @@ import {
   checkJoinsWithoutToken,
   founded,
 } from "../bootstrap/bootstrap.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { accompanyMember } from "./accompany-member.ts";
 import { credentialsIn } from "./cluster-access.ts";
 import { Joiner } from "./joiner.ts";

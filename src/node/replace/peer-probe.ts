@@ -1,13 +1,13 @@
 /** The requests that a joining machine sends to single members. None of them carries a password. */
 import { once } from "node:events";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { messageOf } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { dial } from "#wire/client/dial.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import type { Member } from "../membership/member.ts";
 import { getMembers, getVersion, type RemoteCluster } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";

@@ -4,9 +4,9 @@
  */
 
 import type { Registrant } from "#client/registration/rules.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import {
   awaitLearner,
   decideJoin,

@@ -3,10 +3,10 @@ import { parseProxy, parseTokenUrl } from "#client/http/token-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { secretFrom } from "#client/signed/secret-from.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 
 /** @throws RefusedError bad_secret, token_url, discovery_proxy; EnvironmentError file_unreadable. */
 export function signedTokenOf(config: NodeConfig, signal: AbortSignal): SignedToken {

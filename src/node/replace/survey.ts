@@ -1,5 +1,5 @@
 /** One observation of a running cluster, and the operations that a joining machine performs on it. Pure. */
-import type { Member } from "../membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { JoinRecord } from "./join-record.ts";
 import type { PeerTraffic } from "./peer-traffic.ts";
 

@@ -1,10 +1,10 @@
 /** Finds the one member that gets a joining machine's password and changes (docs/internals/replacement.md, "Trust"). */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "#etcd/members/member.ts";
 import { messageOf } from "#lib/errors.ts";
 import { unavailable } from "#wire/etcd/etcd-error.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 import { labelOf, votersOf } from "./decide-join.ts";
 import type { PeerProbe } from "./peer-probe.ts";

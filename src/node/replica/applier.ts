@@ -3,6 +3,7 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
+import { renderAttributes } from "#etcd/members/member-json.ts";
 import { orRefusal, RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
@@ -11,7 +12,6 @@ import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import type { ChangeOutcome } from "../membership/cluster.ts";
-import { renderAttributes } from "../membership/member-json.ts";
 import { storageVersion } from "../membership/presented-version.ts";
 import { CHANGE_REFUSALS } from "../membership/refusal.ts";
 import { attributesKey, VERSION_KEY } from "../membership/store-keys.ts";

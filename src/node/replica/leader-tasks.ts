@@ -4,9 +4,9 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
+import type { Member } from "#etcd/members/member.ts";
 import type { NodeId } from "#raft/message.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";
 import { ROOT } from "../state/auth/caller.ts";

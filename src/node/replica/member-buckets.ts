@@ -4,6 +4,8 @@
  * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
+import type { Member } from "#etcd/members/member.ts";
+import { decodeContext, encodeMemberContext } from "#etcd/members/member-json.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { goString } from "#lib/go/json.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -11,9 +13,7 @@ import type { ConfState } from "#raft/conf.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Cluster } from "../membership/cluster.ts";
-import type { Member } from "../membership/member.ts";
-import { decodeContext, encodeMemberContext } from "../membership/member-json.ts";
-import type { Backend } from "../storage/backend/backend.ts";
+import type { Backend } from "../storage/backend.ts";
 
 const VERSION = "clusterVersion";
 const DOWNGRADE = "downgrade";

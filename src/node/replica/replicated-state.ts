@@ -3,6 +3,7 @@
  * appliers and snapshots change it.
  */
 
+import type { Member } from "#etcd/members/member.ts";
 import { assert } from "#lib/assert.ts";
 import { orRefusal, type RefusedError } from "#lib/errors.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
@@ -10,7 +11,6 @@ import type { Snapshot } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { Cluster } from "../membership/cluster.ts";
-import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";

@@ -3,9 +3,9 @@
  * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
+import { renderAttributes } from "#etcd/members/member-json.ts";
 import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import { renderAttributes } from "../membership/member-json.ts";
 import { attributesKey } from "../membership/store-keys.ts";
 import { canBeProposed } from "../state/old-members.ts";
 import type { ProposalQueue } from "./proposal-queue.ts";

@@ -3,8 +3,8 @@
  * (parseProposeCtxErr), `errors.go`.
  */
 
+import type { Member } from "#etcd/members/member.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
-import type { Member } from "../membership/member.ts";
 import type { Outcome } from "./effects.ts";
 import type { PeerConnections } from "./replica-options.ts";
 

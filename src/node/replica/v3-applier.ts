@@ -13,7 +13,7 @@ import type { V3Responses } from "#wire/proto/v3-requests.ts";
 import { commandIn, isMembership, type MembershipCommand, operationIn } from "../state/command.ts";
 import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
-import type { Backend } from "../storage/backend/backend.ts";
+import type { Backend } from "../storage/backend.ts";
 import type { Outcome } from "./effects.ts";
 import { repairMembers, storeConfState, wasEverMember } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -6,7 +6,7 @@
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { type AlarmMember, AlarmType, decodeAlarmMember, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
-import type { Backend } from "../storage/backend/backend.ts";
+import type { Backend } from "../storage/backend.ts";
 
 export class Alarms {
   readonly #backend: Backend;

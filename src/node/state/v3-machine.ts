@@ -22,7 +22,7 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Response } from "#wire/proto/v3-requests.ts";
-import type { Backend } from "../storage/backend/backend.ts";
+import type { Backend } from "../storage/backend.ts";
 import { Alarms } from "./alarms.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type Caller, NOBODY } from "./auth/caller.ts";

@@ -1,8 +1,8 @@
 /** Guards the directories of the commands that work on the files of a stopped member. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
 
 interface Directories {
   readonly dataDir: string;

@@ -4,14 +4,14 @@
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
+import type { BboltDatabase } from "#etcd/bbolt/database.ts";
+import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Cluster } from "#node/membership/cluster.ts";
-import type { Member } from "#node/membership/member.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "#node/membership/store-keys.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
-import type { BboltDatabase } from "#node/storage/bbolt/database.ts";
-import type { BboltBucket, BboltItem } from "#node/storage/bbolt/writer.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";

@@ -1,9 +1,9 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
 import { tokenIn } from "#client/http/token-url.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
-import { nonceMark } from "#node/bootstrap/registration-mark.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { askDisk, type DiskFacts } from "./ask/disk.ts";

@@ -1,14 +1,14 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
+import { findDefaultHost } from "#etcd/config/default-host.ts";
+import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#etcd/config/etcd-dialect.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { findDefaultHost } from "#node/config/default-host.ts";
-import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#node/config/etcd-dialect.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
-import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { withoutUnknown } from "./files/unknown-value.ts";

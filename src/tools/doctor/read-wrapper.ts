@@ -1,8 +1,8 @@
 /** Reads the flags of the `quorate join` that wraps a member. */
 import { existsSync } from "node:fs";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { JOIN_FLAGS, type JoinValues } from "../join/join-flags.ts";
 import type { Launch } from "./files/launch.ts";

@@ -3,6 +3,12 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { type Document, isMap, parseDocument, stringify } from "yaml";
+import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { joinSettings } from "#etcd/config/join-settings.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
+import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
 import { isSwitch, variableName } from "#lib/flags/flags.ts";
@@ -10,12 +16,6 @@ import type { Environment } from "#lib/flags/parse.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
-import { joinSettings } from "#node/config/join-settings.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
-import { OWN_FLAGS } from "#node/config/quorate-variables.ts";
-import { readConfigFile, readNodeConfig } from "#node/config/read-node-config.ts";
 
 export interface Launch {
   /** The program and its arguments. */

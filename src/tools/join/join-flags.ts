@@ -1,4 +1,8 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
+
+import { backupSettings, checkJoinOnly, joinSettings } from "#etcd/config/join-settings.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "#etcd/config/replace-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
@@ -7,9 +11,6 @@ import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
-import { backupSettings, checkJoinOnly, joinSettings } from "#node/config/join-settings.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "#node/config/replace-flags.ts";
 import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
 export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;

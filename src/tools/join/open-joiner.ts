@@ -5,10 +5,10 @@ import { type InitialCluster, initialCluster, memberValue } from "#client/regist
 import { ADOPT_ADVICE, ClusterFullError, type Registrant } from "#client/registration/rules.ts";
 import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { TokenClient } from "#client/token-client.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { registrationMark, removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
-import { foundCluster } from "#node/membership/founding.ts";
 import { clusterAccess, credentialsIn } from "#node/replace/cluster-access.ts";
 import type { Explanation, Start } from "#node/replace/joiner.ts";
 import type { JoinerOptions } from "#node/replace/joiner-options.ts";

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { memberValue } from "#client/registration/initial-cluster.ts";
 import { TokenClient } from "#client/token-client.ts";
+import { registrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { registrationMark } from "#node/bootstrap/registration-mark.ts";
 import type { JoinerOptions } from "#node/replace/joiner-options.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 

@@ -1,11 +1,12 @@
 /** Replaces etcd's `--discovery-srv` with a member list, because etcd can only ask the system's resolver. */
+
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemAddresses, systemResolver } from "#lib/resolver.ts";
 import { checkAdvertised, checkUnique, ownUrls } from "#node/bootstrap/cluster-checks.ts";
 import { srvMembers } from "#node/bootstrap/srv-members.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
 /** @returns etcd's settings for its first start, by flag name. @throws RefusedError */

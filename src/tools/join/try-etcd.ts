@@ -5,10 +5,10 @@ import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { memberValue } from "#client/registration/initial-cluster.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { printable } from "#lib/terminal/printable.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 
 /** A program that has neither failed nor asked by then passes. */

@@ -1,5 +1,5 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { labelOf, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
 import type { JoinRecord } from "#node/replace/join-record.ts";
 

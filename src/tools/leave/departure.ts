@@ -2,8 +2,9 @@
  * Performs the steps that `decideLeave` chooses. Each step starts from a new survey, so an interrupted run is simply
  * repeated. Pure: the simulator runs this class with its own cluster and clock.
  */
+
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
 import { labelOf, sharesUrl } from "#node/replace/decide-join.ts";
 import { locked, poll, validMs } from "#node/replace/replacement.ts";
 import type { JoinLock, RunningCluster } from "#node/replace/survey.ts";

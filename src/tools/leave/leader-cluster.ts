@@ -1,7 +1,8 @@
 /** Implements ShrinkingCluster through one connection to the leader, which it finds at the client URLs of a signed report. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { OperatorAccess } from "#node/replace/cluster-access.ts";
 import { votersOf } from "#node/replace/decide-join.ts";
 import { LEFT_KEY, withLeft } from "#node/replace/join-record.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createTcpServer, type Socket } from "node:net";
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";

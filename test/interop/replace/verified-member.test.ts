@@ -1,8 +1,8 @@
 /** A joining machine meets impostors at the addresses of a signed report. */
 import { expect, test } from "vitest";
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Member } from "#node/membership/member.ts";
 import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { clusterAccess, credentialsIn } from "#node/replace/cluster-access.ts";
 import { type ClusterLocation, EtcdCluster } from "#node/replace/etcd-cluster.ts";

@@ -2,8 +2,8 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { decodeSnapFile, encodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
-import { decodeSnapFile, encodeSnapFile } from "#node/storage/snap/snap-file.ts";
 import { ETCDS } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";

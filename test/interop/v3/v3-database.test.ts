@@ -3,10 +3,10 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { generationPath } from "#node/storage/backend/generations.ts";
-import { importBbolt } from "#node/storage/backend/import-bbolt.ts";
-import { openBackend } from "#node/storage/backend/open-backend.ts";
-import { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
+import { generationPath } from "#node/storage/generations.ts";
+import { importBbolt } from "#node/storage/import-bbolt.ts";
+import { openBackend } from "#node/storage/open-backend.ts";
+import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import {
   both,
   ETCDS,
@@ -325,7 +325,7 @@ test("etcd 3.5 starts at the bumped, compacted revision of a snapshot restored b
 test("a full disk stops the database without losing durable data", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "100m");
-  const program = join(import.meta.dirname, "../../node/storage/backend/support/window-program.ts");
+  const program = join(import.meta.dirname, "../../node/storage/support/window-program.ts");
   const start = (): Program =>
     lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "10000"], { place: disk.place });
   const first = start();

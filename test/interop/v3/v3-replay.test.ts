@@ -6,14 +6,14 @@
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
+import { readContents } from "#etcd/wal/contents.ts";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { isKeyRange } from "#node/state/auth/key-ranges.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
-import { BUCKETS } from "#node/storage/backend/backend.ts";
-import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
-import { readContents } from "#node/storage/wal/contents.ts";
+import { BUCKETS } from "#node/storage/backend.ts";
+import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { EntryType } from "#raft/message.ts";
 import { contentsOf, OPTIONS } from "#test/node/state/support/member.ts";
 import { ETCDS, hasPatch } from "#test/support/lab/binaries.ts";

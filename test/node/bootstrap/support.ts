@@ -1,9 +1,9 @@
 /** Stand-ins for DNS and for members that can be asked. */
 
+import type { Member } from "#etcd/members/member.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import type { NameResolver, ServiceRecord } from "#lib/resolver.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
-import type { Member } from "#node/membership/member.ts";
 
 export interface Line {
   readonly level: string;

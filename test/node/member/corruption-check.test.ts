@@ -1,10 +1,10 @@
 /** Comparisons of keyspaces, with members whose responses each test sets. */
 import { expect, test } from "vitest";
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { CorruptionCheck } from "#node/member/corruption-check.ts";
 import type { CompactionHash } from "#node/member/maintenance/keyspace-hashes.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 
 const member = (id: bigint): Member => ({

@@ -2,9 +2,9 @@
  * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
+import { foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import { foundCluster, foundingEntries } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";

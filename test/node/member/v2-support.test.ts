@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { parseMembers } from "#etcd/members/member-json.ts";
 import { V2Support } from "#node/member/v2-support.ts";
-import { parseMembers } from "#node/membership/member-json.ts";
 
 test("v2 proposals are refused while any member runs etcd 3.6 or later", async () => {
   const others = parseMembers('[{"id":10,"peerURLs":[]},{"id":11,"peerURLs":[]}]') ?? [];

@@ -1,13 +1,13 @@
 /** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
 import { expect, test } from "vitest";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext, encodePromoteContext } from "#node/membership/member-json.ts";
 import type { Outcome } from "#node/replica/effects.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
-import { readConsistentIndex } from "#node/storage/backend/consistent-index.ts";
+import type { Backend } from "#node/storage/backend.ts";
+import { readConsistentIndex } from "#node/storage/consistent-index.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

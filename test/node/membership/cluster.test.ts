@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
+import type { Member } from "#etcd/members/member.ts";
+import { encodeMemberContext, encodePromoteContext, renderAttributes } from "#etcd/members/member-json.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { Cluster } from "#node/membership/cluster.ts";
-import type { Member } from "#node/membership/member.ts";
-import { encodeMemberContext, encodePromoteContext, renderAttributes } from "#node/membership/member-json.ts";
 import { CHANGE_REFUSALS } from "#node/membership/refusal.ts";
 import { attributesKey, attributesOwner, parseId, VERSION_KEY } from "#node/membership/store-keys.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";

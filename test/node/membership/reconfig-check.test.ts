@@ -1,6 +1,6 @@
 /** The rules of `--strict-reconfig-check` (identity facts of etcd 3.4 and 3.5, `mayAddMember` and its like). */
 import { describe, expect, test } from "vitest";
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "#node/membership/reconfig-check.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
+import type { Member } from "#etcd/members/member.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Member } from "#node/membership/member.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerHandlerOptions, PromoteResult } from "#node/peer/ports.ts";
 import { NO_LEASES } from "./support/leases.ts";

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { alarmAdvice } from "#node/replace/alarm-advice.ts";
 import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
 import { type Liveness, type Observation, observe, type TimedSurvey } from "#node/replace/liveness.ts";

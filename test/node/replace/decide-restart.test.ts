@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { TokenState } from "#node/replace/founding.ts";
 import { observe } from "#node/replace/liveness.ts";
 import { decideMove } from "#node/replace/restart/decide-move.ts";

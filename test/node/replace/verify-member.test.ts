@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { type Search, verifyMember } from "#node/replace/verify-member.ts";
 
 const member = (n: number): Member => ({

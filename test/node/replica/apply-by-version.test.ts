@@ -1,7 +1,7 @@
 /** Entries whose effect depends on the cluster version, and must not depend on one member's flags. */
 import { expect, test } from "vitest";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { copyOf } from "#test/support/v3-state.ts";
 import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Group } from "../member/group.ts";

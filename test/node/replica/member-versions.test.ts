@@ -1,8 +1,8 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { latin1Of } from "#lib/bytes/latin1.ts";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";
 import { decideVersion } from "#node/membership/version.ts";
 import { MemberVersions } from "#node/replica/member-versions.ts";

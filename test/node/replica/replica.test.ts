@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { must } from "#lib/assert.ts";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
 import type { Outcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";

@@ -1,7 +1,7 @@
 /** Snapshots of a whole replica: when they are taken, how the log is compacted, and how members catch up. */
 import { expect, test } from "vitest";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { MessageType } from "#raft/message.ts";
 import { EMPTY, Group, type Node, put } from "../member/group.ts";
 

@@ -1,7 +1,7 @@
 /** A cluster with v2 clients gets a member that has no v2 API. */
 import { expect, test } from "vitest";
-import { addedMember } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
+import { addedMember } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { versionRange } from "#node/membership/presented-version.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";
 import { EMPTY, Group, put } from "../member/group.ts";

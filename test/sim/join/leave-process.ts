@@ -1,5 +1,5 @@
 /** One run of `quorate leave` or of a shrink, as the cluster and clock of the real `Departure`. It has a newcomer's faults. */
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { SURVEY_VALID_MS } from "#node/replace/replacement.ts";
 import type { JoinLock } from "#node/replace/survey.ts";
 import type { Roster } from "#tools/leave/decide-leave.ts";

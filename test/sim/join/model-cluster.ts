@@ -1,6 +1,7 @@
 /** A model of an etcd cluster as joining machines see it, and the truth that they cannot see. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { JoinRecord } from "#node/replace/join-record.ts";
 import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
 import type { Survey } from "#node/replace/survey.ts";

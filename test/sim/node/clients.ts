@@ -1,9 +1,9 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
+import { addedMember } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
-import { addedMember } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
 import type { Outcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";

@@ -5,13 +5,13 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readContents } from "#etcd/wal/contents.ts";
+import { RecordEncoder } from "#etcd/wal/encoder.ts";
+import type { SnapshotMark, WalWrite } from "#etcd/wal/ports.ts";
+import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
+import { validMarks } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
-import { readContents } from "#node/storage/wal/contents.ts";
-import { RecordEncoder } from "#node/storage/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "#node/storage/wal/ports.ts";
-import { formatSegmentName, type SegmentName } from "#node/storage/wal/segment-name.ts";
-import { validMarks } from "#node/storage/wal/wal.ts";
 import { EMPTY_HARD_STATE, type HardState, isEmptyHardState, type Snapshot } from "#raft/message.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";

@@ -3,9 +3,9 @@
  * `src/node/member/write-queue.ts`. Each step takes time, and the node can crash between any two steps.
  */
 
+import { foundingEntries } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import { foundingEntries } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";

@@ -7,7 +7,7 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import type { Outcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import { hashKvOf } from "#node/storage/backend/hashes.ts";
+import { hashKvOf } from "#node/storage/hashes.ts";
 import { anyCall, endOf, FOLDERS, isRead } from "#test/linearizability/v3/calls.ts";
 import {
   checkOperations,

@@ -4,9 +4,9 @@
  */
 
 import { join } from "node:path";
+import { foundCluster } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import { foundCluster } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import { type Message, MessageType, type NodeId } from "#raft/message.ts";
 import { checkHistory } from "#test/linearizability/history.ts";

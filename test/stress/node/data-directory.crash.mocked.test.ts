@@ -5,18 +5,18 @@
 import { cpSync, existsSync, globSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { RecoveryFolder } from "#node/replace/recovery/recovery-folder.ts";
-import { defragmentFile } from "#node/storage/backend/defragment-file.ts";
-import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
-import { newestGeneration, removeGeneration } from "#node/storage/backend/generations.ts";
-import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
-import { walExists } from "#node/storage/wal/wal.ts";
+import { defragmentFile } from "#node/storage/defragment-file.ts";
+import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
+import { newestGeneration, removeGeneration } from "#node/storage/generations.ts";
+import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { report } from "#test/discovery/support/signed-messages.ts";
 import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
 import {
@@ -42,7 +42,7 @@ import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
-vi.mock("#node/storage/wal/file-wal.ts", async (original) => ({
+vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),
   SEGMENT_BYTES: 4096,
 }));

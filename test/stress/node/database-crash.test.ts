@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { openBackend } from "#node/storage/backend/open-backend.ts";
-import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
-import { fill, snapFolder } from "#test/node/storage/backend/support/files.ts";
-import { write } from "#test/node/storage/backend/support/key-values.ts";
-import { objectionToWindow } from "#test/node/storage/backend/support/window.ts";
+import { openBackend } from "#node/storage/open-backend.ts";
+import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
+import { fill, snapFolder } from "#test/node/storage/support/files.ts";
+import { write } from "#test/node/storage/support/key-values.ts";
+import { objectionToWindow } from "#test/node/storage/support/window.ts";
 
-const PROGRAM = join(import.meta.dirname, "../../node/storage/backend/support/window-program.ts");
+const PROGRAM = join(import.meta.dirname, "../../node/storage/support/window-program.ts");
 const KILLS = 6;
 
 const open = (folder: string): Promise<SqliteBackend> =>

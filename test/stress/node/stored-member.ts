@@ -2,17 +2,18 @@
  * A member's real data directory, written in the same order as the engine does, but without Raft or a network. It
  * keeps a model of what it has acknowledged.
  */
+
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { openWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { type MemberData, openData } from "#node/member/data/open-data.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
-import { foundCluster } from "#node/membership/founding.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { openWal } from "#node/storage/wal/wal.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import {

@@ -1,12 +1,12 @@
 /** The v3 ports of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { BboltDatabase } from "#etcd/bbolt/database.ts";
+import { SegmentFile } from "#etcd/wal/segment-file.ts";
 import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { asRpc } from "#node/api/v3/as-rpc.ts";
 import type { Engine } from "#node/member/engine.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { BboltDatabase } from "#node/storage/bbolt/database.ts";
-import { SegmentFile } from "#node/storage/wal/segment-file.ts";
 import {
   joining,
   Lab,

@@ -1,11 +1,11 @@
 /** Writes a log to a small disk until it is full, and prints the outcome as JSON. */
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import { readContents } from "#etcd/wal/contents.ts";
+import { createWal } from "#etcd/wal/wal.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
-import { readContents } from "#node/storage/wal/contents.ts";
-import { createWal } from "#node/storage/wal/wal.ts";
 
 const disk = process.argv[2] ?? "";
 const directory = join(disk, "wal");

@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { readNodeConfig } from "#node/config/read-node-config.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { tryWildcard } from "#tools/doctor/try/wildcard.ts";
 

@@ -1,9 +1,9 @@
 /** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
 import { html } from "hono/html";
+import type { Member } from "#etcd/members/member.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { PeerReport } from "#node/peer/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Chart, chart } from "#wire/web/chart.ts";

@@ -1,10 +1,10 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
+import type { Member } from "#etcd/members/member.ts";
 import { messageOf } from "#lib/errors.ts";
 import { goString } from "#lib/go/json.ts";
 import { rareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Member } from "#node/membership/member.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Json, JsonError } from "../http/json-splitter.ts";
 import { type ApiRequest, readJsonBody } from "../http/request.ts";

@@ -3,7 +3,7 @@
  * itself, with a result or an `ApiError`.
  */
 
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import type { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { V2Error } from "#node/state/v2store/v2-error.ts";

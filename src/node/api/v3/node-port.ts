@@ -3,7 +3,7 @@
  * itself, with a result or an error. Client deadlines and disconnects are the API's concern.
  */
 
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";

@@ -1,15 +1,15 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
+import { walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError, orRefusal, RefusedError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { isBelowCluster } from "#node/membership/version.ts";
 import { clusterIn } from "#node/replica/replicated-state.ts";
-import { walExists } from "#node/storage/wal/wal.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
-import type { DataPaths } from "./data-paths.ts";
 
 /** A restore writes a snapshot of term 1. The first leader of a cluster already has term 2. */
 const RESTORED_PREFIX = "0000000000000001-";

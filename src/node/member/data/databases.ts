@@ -3,21 +3,21 @@
  * `server/etcdserver/backend.go` (openBackend, recoverSnapshotBackend).
  */
 import { setImmediate } from "node:timers/promises";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { must } from "#lib/assert.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { requestTimeoutMs } from "#node/replica/requests.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { DEFAULT_COST, hashPassword, isCost } from "#node/state/auth/bcrypt.ts";
 import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
+import type { Backend } from "#node/storage/backend.ts";
 import {
   installReceived,
   type LogState,
   type OpenBackendOptions,
   openBackend,
   prepareReceived,
-} from "#node/storage/backend/open-backend.ts";
-import type { SqliteBackend } from "#node/storage/backend/sqlite-backend.ts";
+} from "#node/storage/open-backend.ts";
+import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 
 /** How often the remaining TTLs of leases are written to the log, if checkpoints are enabled. */
 const CHECKPOINT_MS = 300_000;

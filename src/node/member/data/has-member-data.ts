@@ -1,8 +1,8 @@
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { walExists } from "#node/storage/wal/wal.ts";
-import { dataPaths } from "./data-paths.ts";
 import { readDatabases } from "./read-databases.ts";
 
 /**

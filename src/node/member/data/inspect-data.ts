@@ -1,15 +1,15 @@
 /** Finds out whose data a stopped member has, and whether its files prove that it cannot start. It only reads. */
 import { basename } from "node:path";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { type DataPaths, dataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { readMetadata } from "#etcd/wal/contents.ts";
+import { listSegments } from "#etcd/wal/log-reader.ts";
+import { validMarks, walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import type { Member } from "#node/membership/member.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { readMetadata } from "#node/storage/wal/contents.ts";
-import { listSegments } from "#node/storage/wal/log-reader.ts";
-import { validMarks, walExists } from "#node/storage/wal/wal.ts";
 import { type Metadata } from "#wire/proto/metadata.ts";
-import { type DataPaths, dataPaths } from "./data-paths.ts";
 import { hasMemberData } from "./has-member-data.ts";
 import { readDatabases } from "./read-databases.ts";
 

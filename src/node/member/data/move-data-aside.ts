@@ -1,13 +1,13 @@
 /** Empties a member's data directory without deleting anything. */
 import { existsSync, mkdtempSync, renameSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { dataPaths } from "./data-paths.ts";
 
 /**
  * Renames `member` to `aside-TIME-RANDOM/member`, and logs that. The new folder is itself a data directory. It stays

@@ -1,26 +1,26 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { type DataPaths, dataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { foundingEntries } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder.ts";
+import type { WalOptions } from "#etcd/wal/file-wal.ts";
+import type { Wal } from "#etcd/wal/ports.ts";
+import { createWal, openWal, validMarks, walExists } from "#etcd/wal/wal.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
-import { removeRegistrationMark } from "#node/bootstrap/registration-mark.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { standaloneLog } from "#node/membership/force-new-cluster.ts";
-import { foundingEntries } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
 import { newestSupported } from "#node/membership/presented-version.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { refuseV2Content } from "#node/replica/v2-content.ts";
 import type { V3Machine, V3Options } from "#node/state/v3-machine.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { SnapshotFolder, type SnapshotMetrics } from "#node/storage/snap/snapshot-folder.ts";
-import type { WalOptions } from "#node/storage/wal/file-wal.ts";
-import type { Wal } from "#node/storage/wal/ports.ts";
-import { createWal, openWal, validMarks, walExists } from "#node/storage/wal/wal.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeMetrics } from "../node-metrics.ts";
 import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
-import { type DataPaths, dataPaths, makeDataFolder } from "./data-paths.ts";
 import { Databases } from "./databases.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;

@@ -1,13 +1,13 @@
 /** Reads the summary of a stopped member's v3 databases, whether etcd or a node wrote them. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { hasBboltData, readBbolt } from "#etcd/bbolt/reader.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { decodeContext } from "#etcd/members/member-json.ts";
 import { EnvironmentError, hasCode, messageOf } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
-import { decodeContext } from "#node/membership/member-json.ts";
-import { consistentIndexOf } from "#node/storage/backend/consistent-index.ts";
-import { generationPath, newestGeneration } from "#node/storage/backend/generations.ts";
-import { type FileContents, readSqlite } from "#node/storage/backend/sqlite-file.ts";
-import { hasBboltData, readBbolt } from "#node/storage/bbolt/reader.ts";
+import { consistentIndexOf } from "#node/storage/consistent-index.ts";
+import { generationPath, newestGeneration } from "#node/storage/generations.ts";
+import { type FileContents, readSqlite } from "#node/storage/sqlite-file.ts";
 
 export interface DatabaseSummary {
   /** The index of the last applied entry. etcd 3.4 leaves it at 0 until the first v3 write. */

@@ -1,13 +1,13 @@
 /** Reads how far a member's v3 database has come. The member may run, as long as it applies nothing. */
 import { join } from "node:path";
+import { hasBboltData, readBbolt } from "#etcd/bbolt/reader.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { consistentIndexOf } from "#node/storage/backend/consistent-index.ts";
-import { generationPath, newestGeneration } from "#node/storage/backend/generations.ts";
-import { latestRevision } from "#node/storage/backend/restored-database.ts";
-import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/backend/revision-key.ts";
-import { type FileContents, readSqlite } from "#node/storage/backend/sqlite-file.ts";
-import { hasBboltData, readBbolt } from "#node/storage/bbolt/reader.ts";
+import { consistentIndexOf } from "#node/storage/consistent-index.ts";
+import { generationPath, newestGeneration } from "#node/storage/generations.ts";
+import { latestRevision } from "#node/storage/restored-database.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/revision-key.ts";
+import { type FileContents, readSqlite } from "#node/storage/sqlite-file.ts";
 import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 
 export interface Position {

@@ -1,28 +1,24 @@
 /** Creates the data directory of a new cluster's member from a database. Source: etcd `etcdutl/snapshot/v3_snapshot.go`. */
 import { dirname, join } from "node:path";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
+import { layOutFile } from "#etcd/bbolt/writer.ts";
+import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { type FoundedCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { encodeMemberContext } from "#etcd/members/member-json.ts";
+import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import type { Wal } from "#etcd/wal/ports.ts";
+import { createWal } from "#etcd/wal/wal.ts";
 import { UsageError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Cluster } from "#node/membership/cluster.ts";
-import { type FoundedCluster, foundingEntries } from "#node/membership/founding.ts";
-import { encodeMemberContext } from "#node/membership/member-json.ts";
 import { confStateJson } from "#node/replica/member-buckets.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
-import {
-  latestRevision,
-  type RestoreOptions,
-  restoredBuckets,
-} from "#node/storage/backend/restored-database.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
-import { layOutFile } from "#node/storage/bbolt/writer.ts";
-import { SnapshotFolder } from "#node/storage/snap/snapshot-folder.ts";
-import type { Wal } from "#node/storage/wal/ports.ts";
-import { createWal } from "#node/storage/wal/wal.ts";
+import { latestRevision, type RestoreOptions, restoredBuckets } from "#node/storage/restored-database.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { makeDataFolder } from "./data-paths.ts";
 
 interface NewMember {
   /** A bbolt file. */

@@ -1,9 +1,9 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
+import type { V3Config } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { asRpc } from "#node/api/v3/as-rpc.ts";
 import type { DatabaseCopy, DatabasePort, KvHash } from "#node/api/v3/node-port.ts";
-import type { V3Config } from "#node/config/v3-config.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";

@@ -3,8 +3,8 @@
  * (`--backend-batch-limit`). The WAL makes changes durable. A commit only shortens the replay after a restart.
  */
 
-import { type V3Config } from "#node/config/v3-config.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
+import { type V3Config } from "#etcd/config/v3-config.ts";
+import type { Backend } from "#node/storage/backend.ts";
 
 type Limits = Pick<V3Config, "batchIntervalMs" | "batchLimit">;
 

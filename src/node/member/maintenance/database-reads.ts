@@ -4,7 +4,7 @@
  */
 
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import type { BackendView } from "#node/storage/backend/backend.ts";
+import type { BackendView } from "#node/storage/backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 /** A backend allows eight views at a time. The rest are left for peer snapshots and compactions. */

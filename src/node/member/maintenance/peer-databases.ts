@@ -5,7 +5,7 @@
 
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Backend, BackendView } from "#node/storage/backend/backend.ts";
+import type { Backend, BackendView } from "#node/storage/backend.ts";
 
 interface Held {
   readonly view: BackendView;

@@ -2,12 +2,12 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { StepMeter } from "#lib/limits/steps.ts";
-import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
-import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
+import { decodeRevisionKey } from "#node/storage/revision-key.ts";
+import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 

@@ -1,5 +1,5 @@
 /** The service, the network and the disk, as `Standby` uses them. Pure. */
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Descriptor, Envelope, Message, Offer, RecoverySource, Report } from "#wire/signed/messages.ts";
 import type { JoinClock, JoinLogger } from "../wait-log.ts";
 

@@ -2,12 +2,12 @@
 import { setMaxListeners } from "node:events";
 import { trustedReport } from "#client/signed/next-report.ts";
 import { reportMemory } from "#client/signed/report-memory.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { isExpected, RefusedError } from "#lib/errors.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { inspectData, type StoredData } from "#node/member/data/inspect-data.ts";
 import { moveDataAside } from "#node/member/data/move-data-aside.ts";
-import type { Member } from "#node/membership/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { clockUntil } from "../clock-until.ts";
 import { closing } from "../closing.ts";

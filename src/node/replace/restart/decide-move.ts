@@ -1,5 +1,5 @@
 /** Decides whether a running member changes the peer URLs that its cluster has for it. Pure. */
-import type { Member } from "#node/membership/member.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { labelOf, sharesUrl } from "../decide-join.ts";
 import { hasMoved } from "./decide-restart.ts";
 

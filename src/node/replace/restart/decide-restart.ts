@@ -1,8 +1,8 @@
 /** Decides whether a machine may start with the data on its disk (docs/internals/replacement.md, "Returning with data"). Pure. */
 
 import type { Registrant } from "#client/registration/rules.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import type { Member } from "#node/membership/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { decideJoin, labelOf, type Newcomer, sharesUrl } from "../decide-join.ts";
 import type { TokenState } from "../founding.ts";

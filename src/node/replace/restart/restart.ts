@@ -1,6 +1,7 @@
 /** Collects the evidence for `decideRestart`. Pure: the simulator runs this class with its own cluster and clock. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
 import { type Observation, observe } from "../liveness.ts";
 import { LOCK_TTL_SECONDS, POLL_MS } from "../replacement.ts";
 import type { JoinLock, RunningCluster } from "../survey.ts";

@@ -1,6 +1,7 @@
 /** Tells the cluster the new address of a running member. The member reaches its peers meanwhile, and they answer. */
+
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { Member } from "#node/membership/member.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { clockUntil } from "../clock-until.ts";

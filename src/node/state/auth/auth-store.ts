@@ -10,8 +10,8 @@ import { decodeBase64 } from "#lib/bytes/base64.ts";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
-import { uint64Bytes, uint64Of } from "#node/storage/backend/revision-key.ts";
+import type { Backend } from "#node/storage/backend.ts";
+import { uint64Bytes, uint64Of } from "#node/storage/revision-key.ts";
 import {
   decodeRole,
   decodeUser,

@@ -11,7 +11,7 @@
 import { Heap } from "#lib/heap.ts";
 import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
+import type { Backend } from "#node/storage/backend.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -3,13 +3,13 @@
  * After a crash, the work resumes from the state in the backend. Pure.
  * Source: etcd `server/mvcc/kvstore_compaction.go`.
  */
-import type { Backend, RevisionId } from "#node/storage/backend/backend.ts";
+import type { Backend, RevisionId } from "#node/storage/backend.ts";
 import {
   decodeRevisionKey,
   encodeRevisionKey,
   FINISHED_COMPACTION,
   SCHEDULED_COMPACTION,
-} from "#node/storage/backend/revision-key.ts";
+} from "#node/storage/revision-key.ts";
 import { type DroppedRevisions, subOf } from "./key-history.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 

@@ -6,7 +6,7 @@
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
+import type { Backend } from "#node/storage/backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,

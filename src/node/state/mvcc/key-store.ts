@@ -6,7 +6,7 @@
 import { must } from "#lib/assert.ts";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
+import type { Backend } from "#node/storage/backend.ts";
 import { decodeKeyValue, encodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -4,7 +4,7 @@
  */
 
 import { text } from "#lib/flags/flags.ts";
-import { exportForEtcd, exportSnapshot } from "#node/storage/backend/export-backend.ts";
+import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { command } from "../command.ts";
 import { refuse } from "../exit.ts";
 import { write } from "../output.ts";

@@ -5,14 +5,14 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import { boolean, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
-import { type FoundedCluster, foundCluster } from "#node/membership/founding.ts";
-import { checkSnapshotHash } from "#node/storage/backend/snapshot-file.ts";
+import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";

@@ -1,8 +1,8 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 
+import { readBbolt } from "#etcd/bbolt/reader.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
-import { type BboltStatus, bboltStatus } from "#node/storage/backend/bbolt-status.ts";
-import { readBbolt } from "#node/storage/bbolt/reader.ts";
+import { type BboltStatus, bboltStatus } from "#node/storage/bbolt-status.ts";
 import { command } from "../command.ts";
 import { singleArgument } from "../exit.ts";
 import { field } from "../printers/fields.ts";

@@ -2,13 +2,13 @@
 
 import { once } from "node:events";
 import { join } from "node:path";
+import { decoded } from "#etcd/wal/contents.ts";
+import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#etcd/wal/describe.ts";
+import { type LogEnd, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
+import { RecordType } from "#etcd/wal/record.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { decoded } from "#node/storage/wal/contents.ts";
-import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#node/storage/wal/describe.ts";
-import { type LogEnd, listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
-import { RecordType } from "#node/storage/wal/record.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 import { command } from "../command.ts";
 import { Failure, singleArgument } from "../exit.ts";

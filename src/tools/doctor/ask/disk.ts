@@ -11,13 +11,13 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { decodeContext } from "#etcd/members/member-json.ts";
+import { listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
+import { RecordType } from "#etcd/wal/record.ts";
+import { REPLACE } from "#etcd/wal/wal-error.ts";
 import { codeOf, messageOf } from "#lib/errors.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
-import { decodeContext } from "#node/membership/member-json.ts";
-import { listSegments, readRecords, selectSegments } from "#node/storage/wal/log-reader.ts";
-import { RecordType } from "#node/storage/wal/record.ts";
-import { REPLACE } from "#node/storage/wal/wal-error.ts";
 import type { ConfChange } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
 import { decodeEntry } from "#raft/raftpb.ts";

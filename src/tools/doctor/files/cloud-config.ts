@@ -1,8 +1,8 @@
 /** Finds members in a cloud-config: CoreOS's `etcd2` section and units, `write_files`, and `runcmd`. */
 import { gunzipSync } from "node:zlib";
+import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { messageOf } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
 import { error } from "../finding.ts";
 import { embeddedFiles, FILE_BYTES_MAX } from "./file-tree.ts";
 import { HERE, invocationOf, type Launch, notUnderstood, SAMPLE_ADDRESS } from "./launch.ts";

@@ -1,11 +1,11 @@
 /** How a member is started: its arguments, its variables, and where it runs. Every file format is reduced to this. */
 
 import { basename, join, relative, resolve } from "node:path";
+import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import type { Finding } from "../finding.ts";
 import { isUnknown, unknownValue } from "./unknown-value.ts";
 import { shellCommand } from "./words.ts";

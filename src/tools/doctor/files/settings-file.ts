@@ -1,5 +1,5 @@
 /** Recognises the files that hold only settings: `ETCD_` variables, or etcd's own YAML. */
-import { FILE_KEYS } from "#node/config/node-file.ts";
+import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { HERE, type Launch } from "./launch.ts";

@@ -2,10 +2,11 @@
  * Values that doctor cannot know, such as a Secret or the output of a command. A reader puts a marker in the value's
  * place. The marker carries its reason through every later substitution, until `withoutUnknown` finds it in a setting.
  */
+
+import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
 
 /** The reason is in hex between private-use characters, so that no quoting or word splitting changes it. */
 const MARKER = /\ue000([\da-f]*)\ue001/g;

@@ -1,7 +1,7 @@
 /** Checks a member's flags and certificates. */
 
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { plural } from "#lib/plural.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { certificateFaults } from "#wire/pki/certificate-faults.ts";
 import { isSignedBy, oneLine } from "#wire/pki/key-pair.ts";
 import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";

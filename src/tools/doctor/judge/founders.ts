@@ -1,6 +1,7 @@
 /** Compares a member's `--initial-cluster` with its data, its network, and the settings of the other members. */
+
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { proxyFor } from "#wire/client/proxy-for.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import type { Launch, LaunchSite } from "../files/launch.ts";

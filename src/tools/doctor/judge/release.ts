@@ -1,8 +1,8 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
 
+import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { variableName } from "#lib/flags/flags.ts";
-import { ETCD_PREFIX } from "#node/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#node/config/node-flags.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { Launch } from "../files/launch.ts";

@@ -1,8 +1,8 @@
 /** Checks that a unit's user may use the member's files. Doctor often runs as root, which may use them all. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { nearestExisting } from "../ask/disk.ts";
 import { isInside, type SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";

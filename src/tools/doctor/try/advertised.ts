@@ -2,8 +2,8 @@
 
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";

@@ -1,12 +1,12 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 import { isIP } from "node:net";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AddressResolver, systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";

@@ -2,14 +2,14 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { type DataPaths, dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { readContents } from "#etcd/wal/contents.ts";
 import { messageOf } from "#lib/errors.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import { checkEtcdData, refuseTwoLogs } from "#node/member/data/data-checks.ts";
-import { type DataPaths, dataPaths } from "#node/member/data/data-paths.ts";
 import { newestSupported } from "#node/membership/presented-version.ts";
-import { inspectBbolt } from "#node/storage/backend/open-backend.ts";
-import { readContents } from "#node/storage/wal/contents.ts";
+import { inspectBbolt } from "#node/storage/open-backend.ts";
 import { newestSnapshot } from "#tools/newest-snapshot.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import type { Launch } from "../files/launch.ts";

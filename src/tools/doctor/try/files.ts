@@ -3,7 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import type { NodeConfig, TlsFlags } from "#node/config/node-config.ts";
+import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";

@@ -1,7 +1,8 @@
 /** Makes the dry run of `quorate join` or `quorate node`, with the member's own credentials. */
+
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { credentialsIn } from "#node/replace/cluster-access.ts";
 import { type Explanation, Joiner } from "#node/replace/joiner.ts";
 import type { Launch } from "../files/launch.ts";

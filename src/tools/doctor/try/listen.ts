@@ -1,7 +1,7 @@
 /** Binds every listen URL as a start would, and releases it at once. */
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import type { NodeConfig } from "#node/config/node-config.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { addressOf, type ListenerPlan, planClientListeners } from "#node/member/listeners.ts";
 import { listen } from "#wire/server/listen.ts";
 import type { DiskFacts } from "../ask/disk.ts";

@@ -2,9 +2,9 @@
 import { accessSync, constants } from "node:fs";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { secretFrom } from "#client/signed/secret-from.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { codeOf } from "#lib/errors.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
-import type { NodeConfig } from "#node/config/node-config.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, errorFrom, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";

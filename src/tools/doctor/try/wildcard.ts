@@ -1,5 +1,5 @@
 /** Peers match a wildcard in a certificate only against the reverse DNS name of the address that connects. */
-import type { NodeConfig } from "#node/config/node-config.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { alternativeNames } from "#wire/pki/host-name.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
 import { addressesOf } from "../dns-query.ts";

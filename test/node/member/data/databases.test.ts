@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Databases } from "#node/member/data/databases.ts";
-import { temporaryFolder } from "#test/node/storage/wal/support/logs.ts";
+import { temporaryFolder } from "#test/etcd/wal/support/logs.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 

@@ -1,14 +1,14 @@
 import { closeSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { createWal } from "#etcd/wal/wal.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { dataPaths } from "#node/member/data/data-paths.ts";
 import { inspectData } from "#node/member/data/inspect-data.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { createWal } from "#node/storage/wal/wal.ts";
 import { EntryType } from "#raft/message.ts";
-import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
+import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const IDENTITY = { nodeId: 3n, clusterId: 7n };

@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { dataPaths } from "#node/member/data/data-paths.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { moveDataAside } from "#node/member/data/move-data-aside.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
-import { fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
+import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";

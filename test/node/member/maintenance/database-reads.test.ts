@@ -2,7 +2,7 @@
 import { expect, type Mock, test, vi } from "vitest";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import type { BackendView } from "#node/storage/backend/backend.ts";
+import type { BackendView } from "#node/storage/backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const AT_ONCE = 3;

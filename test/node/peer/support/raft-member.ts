@@ -1,10 +1,10 @@
 /** The least that can be a member: the core, a log in memory, and the transport on a port of 127.0.0.1. */
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { type FoundedCluster, foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type FoundedCluster, foundCluster, foundingEntries } from "#node/membership/founding.ts";
-import type { Member } from "#node/membership/member.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerSink } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "#node/state/mvcc/key-store.ts";
-import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
+import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { PlainLeases } from "./support/leases.ts";

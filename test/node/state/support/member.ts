@@ -5,7 +5,7 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import type { Caller } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { type AppliedEntry, V3Machine, type V3Options, type V3Outcome } from "#node/state/v3-machine.ts";
-import { type Backend, BUCKETS } from "#node/storage/backend/backend.ts";
+import { type Backend, BUCKETS } from "#node/storage/backend.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";

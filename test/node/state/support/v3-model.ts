@@ -1,14 +1,14 @@
 /** Random histories of v3 requests, and the state that a member must show after each of their entries. */
 import { buffer } from "node:stream/consumers";
 import * as fc from "fast-check";
+import { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { BUCKETS, type StoredRevision } from "#node/storage/backend/backend.ts";
-import { hashKvOf } from "#node/storage/backend/hashes.ts";
-import { decodeRevisionKey } from "#node/storage/backend/revision-key.ts";
-import { BboltDatabase } from "#node/storage/bbolt/database.ts";
+import { BUCKETS, type StoredRevision } from "#node/storage/backend.ts";
+import { hashKvOf } from "#node/storage/hashes.ts";
+import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";

@@ -2,12 +2,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { renderEvent } from "#node/state/v2store/render.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
-import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
 
 const NOW = 1_700_000_000_000_000_000n;
 

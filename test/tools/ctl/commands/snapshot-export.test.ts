@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Backend } from "#node/storage/backend/backend.ts";
-import { openBackend } from "#node/storage/backend/open-backend.ts";
-import { lockDataDir } from "#node/storage/snap/data-dir-lock.ts";
+import type { Backend } from "#node/storage/backend.ts";
+import { openBackend } from "#node/storage/open-backend.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { bboltOf, fill, writeBbolt } from "#test/node/storage/backend/support/files.ts";
+import { bboltOf, fill, writeBbolt } from "#test/node/storage/support/files.ts";
 
 /** A data directory with a database. */
 async function dataDirWith(filling: (backend: Backend) => void): Promise<string> {

@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { BboltReader } from "#node/storage/bbolt/reader.ts";
-import { decodeSnapFile } from "#node/storage/snap/snap-file.ts";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
+import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { bboltOf, fill } from "#test/node/storage/backend/support/files.ts";
+import { bboltOf, fill } from "#test/node/storage/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

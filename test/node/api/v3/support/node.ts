@@ -1,8 +1,8 @@
 /** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
 
+import type { Member } from "#etcd/members/member.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
-import type { Member } from "#node/membership/member.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { hashPassword } from "#node/state/auth/bcrypt.ts";
 import { type Caller, NOBODY } from "#node/state/auth/caller.ts";

@@ -8,8 +8,8 @@
  * - `stats`: the store's statistics, without those of reads: etcd looks for its users' rights there.
  */
 
+import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
 import { Cluster } from "#node/membership/cluster.ts";
-import { encodeMemberContext, renderAttributes } from "#node/membership/member-json.ts";
 import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import { isCreated } from "#node/state/v2store/event.ts";

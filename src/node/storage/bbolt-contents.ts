@@ -1,0 +1,30 @@
+/** Converts a backend's contents to etcd's bbolt format. Pure. Source: etcd `server/mvcc/buckets/bucket.go`. */
+
+import { type BboltBucket, type BboltFile, layOutFile } from "#etcd/bbolt/writer.ts";
+import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { BUCKETS, KEY_BUCKET } from "./backend.ts";
+import type { Contents } from "./contents.ts";
+import { encodeRevisionKey } from "./revision-key.ts";
+
+/** Reads `contents` twice: immediately for the file size, and lazily for the pages. */
+export function bboltFileOf(contents: Contents): BboltFile {
+  const small = BUCKETS.map((name): BboltBucket => {
+    const items = contents.entries(name).map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
+    return { name, items: () => items };
+  });
+  return layOutFile([...small, keyBucket(contents)]);
+}
+
+function keyBucket(contents: Contents): BboltBucket {
+  return {
+    name: KEY_BUCKET,
+    *sizes() {
+      for (const { main, sub, isTombstone, valueBytes } of contents.revisionSizes())
+        yield { key: encodeRevisionKey(main, sub, isTombstone), valueBytes };
+    },
+    *items() {
+      for (const { main, sub, isTombstone, value } of contents.revisions())
+        yield { key: encodeRevisionKey(main, sub, isTombstone), value };
+    },
+  };
+}

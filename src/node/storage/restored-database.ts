@@ -1,0 +1,70 @@
+/**
+ * The database of a member restored from a snapshot. Only the membership and the log position change. Pure.
+ * Source: etcd `etcdutl/snapshot/v3_snapshot.go` (saveDB, modifyLatestRevision),
+ * `server/etcdserver/api/membership/store.go` (TrimMembershipFromBackend).
+ */
+
+import type { BboltDatabase } from "#etcd/bbolt/database.ts";
+import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { BUCKETS } from "./backend.ts";
+import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
+import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION, uint64Bytes } from "./revision-key.ts";
+
+export interface RestoreOptions {
+  /** The index of the last bootstrap entry in the new log. */
+  readonly index: number;
+  readonly term: number;
+  /** Items of the bucket `members`. */
+  readonly members: readonly BboltItem[];
+  /** Item `confState` of `meta`, as JSON. */
+  readonly confState: string;
+  /**
+   * If set, this becomes both the current and the compact revision. Clients that saw revisions newer than the snapshot
+   * then get a compaction error, instead of missing changes silently.
+   */
+  readonly bumpTo: number | undefined;
+  /** An alarm names a member of the old cluster, and would block the new cluster's writes. */
+  readonly clearsAlarms?: boolean;
+}
+
+/** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
+export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
+  const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
+    members: options.members,
+    members_removed: [],
+    meta: metaOf(from, options),
+    ...(options.clearsAlarms === true && { alarm: [] }),
+  };
+  const names = new Set([...from.bucketNames(), ...BUCKETS, "key"]);
+  return [...names].map((name) => {
+    const items = replaced[name]?.toSorted((a, b) => compareBytes(a.key, b.key));
+    if (items !== undefined) return { name, items: () => items };
+    if (name === "key") return { name, items: () => bumped(from, options.bumpTo) };
+    return { name, items: () => from.items(name) };
+  });
+}
+
+function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: RestoreOptions): BboltItem[] {
+  const meta = new Map([...from.items("meta")].map(({ key, value }) => [latin1Of(key), value]));
+  meta.set(CONSISTENT_INDEX, uint64Bytes(index));
+  meta.set(TERM, uint64Bytes(term));
+  meta.set("confState", utf8Encode(confState));
+  if (bumpTo !== undefined) meta.set(SCHEDULED_COMPACTION, encodeRevisionKey(bumpTo, 0, false));
+  return [...meta].map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
+}
+
+/** etcd bumps the revision by writing one without key and value, which the compaction removes. */
+function* bumped(from: BboltDatabase, bumpTo: number | undefined): Generator<BboltItem> {
+  yield* from.items("key");
+  if (bumpTo !== undefined) yield { key: encodeRevisionKey(bumpTo, 0, false), value: new Uint8Array(0) };
+}
+
+/** Returns 0 for a database without revisions. @throws RefusedError bbolt_damaged, revision_key */
+export function latestRevision(database: BboltDatabase): number {
+  let latest: Uint8Array | undefined;
+  for (const { key } of database.items("key")) latest = key;
+  return latest === undefined ? 0 : decodeRevisionKey(latest).main;
+}

@@ -1,0 +1,46 @@
+/** bbolt files, for tests. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
+import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+/** @returns the path of a file that holds `bytes`. */
+export function fileOf(bytes: Uint8Array): string {
+  const path = join(temporaryFolder(), "bbolt.db");
+  writeFileSync(path, bytes);
+  return path;
+}
+
+export function bucket(name: string, items: readonly BboltItem[] = []): BboltBucket {
+  return { name, items: () => items };
+}
+
+export function written(buckets: readonly BboltBucket[], txid = 7): Buffer {
+  return Buffer.concat([...layOutFile(buckets, txid).chunks()]);
+}
+
+/** Opens the file of these bytes for as long as `work` takes. */
+export function reading<T>(bytes: Uint8Array, work: (reader: BboltReader) => T): T {
+  const reader = BboltReader.open(fileOf(bytes));
+  try {
+    return work(reader);
+  } finally {
+    reader.close();
+  }
+}
+
+/** All that is in a file, with keys and values in hex. */
+export function contentsOf(bytes: Uint8Array): Record<string, [key: string, value: string][]> {
+  const hex = (part: Uint8Array): string => Buffer.from(part).toString("hex");
+  return reading(bytes, (reader) =>
+    Object.fromEntries(
+      reader
+        .bucketNames()
+        .map((name) => [
+          name,
+          [...reader.items(name)].map(({ key, value }): [string, string] => [hex(key), hex(value)]),
+        ]),
+    ),
+  );
+}

@@ -1,0 +1,51 @@
+/** Logs on disk, for tests. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { WalOptions } from "#etcd/wal/file-wal.ts";
+import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
+import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
+
+export { temporaryFolder };
+
+export function optionsFor(directory: string, more: Partial<WalOptions> = {}): WalOptions {
+  return { directory, logger: silentLogger, ...more };
+}
+
+/** An entry whose data say which it is. */
+export function entryAt(index: number, term = 1, bytes = 40): Entry {
+  const data = new Uint8Array(bytes).fill(1 + (index % 250));
+  return { type: EntryType.normal, term, index, data };
+}
+
+/** Entries `[from, to]`. */
+export function entriesFrom(from: number, to: number, term = 1, bytes = 40): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, i) => entryAt(from + i, term, bytes));
+}
+
+export function segmentPath(directory: string, name: SegmentName): string {
+  return join(directory, formatSegmentName(name));
+}
+
+/** Writes a log of one segment. @returns its folder. */
+export function oneSegment(bytes: Uint8Array): string {
+  const directory = temporaryFolder();
+  writeFileSync(segmentPath(directory, { sequence: 0, index: 0 }), bytes);
+  return directory;
+}
+
+/** A segment that a real etcd wrote, without the zeros at its end. */
+export function golden(version: "3.4.23" | "3.5.16"): Uint8Array {
+  return new Uint8Array(readFileSync(join(import.meta.dirname, `../golden/etcd-${version}.wal`)));
+}
+
+/** A log of lines that can be looked at. */
+export function recordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
+  const lines: [string, LogFields][] = [];
+  const write = (msg: string, fields: LogFields = {}): void => void lines.push([msg, fields]);
+  const logger: Logger = { ...silentLogger, info: write, warn: write, error: write, named: () => logger };
+  return { logger, lines };
+}

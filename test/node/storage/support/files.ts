@@ -1,0 +1,40 @@
+/** Folders and bbolt files, for tests. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import type { Backend } from "#node/storage/backend.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { write } from "./key-values.ts";
+
+/** A `member/snap` that is gone when the test has finished. */
+export function snapFolder(): string {
+  const root = mkdtempSync(join(tmpdir(), "quorate-backend-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const folder = join(root, "snap");
+  mkdirSync(folder);
+  return folder;
+}
+
+/** The bbolt file of a backend that `filling` has filled. */
+export async function bboltOf(filling: (backend: Backend) => void): Promise<Buffer> {
+  const backend = new MemoryBackend();
+  filling(backend);
+  const { chunks } = await backend.takeView().bboltFile();
+  const gathered: Uint8Array[] = [];
+  for await (const chunk of chunks) gathered.push(chunk);
+  return Buffer.concat(gathered);
+}
+
+/** Puts revisions up to `last`, as of the log's entry `index`. */
+export function fill(last: number, index: number): (backend: Backend) => void {
+  return (backend) => {
+    for (let main = 2; main <= last; main += 1) write(backend, main, 0);
+    backend.put("lease", "\u0000\u0000\u0000\u0000\u0000\u0000\u0000\u0007", Buffer.from("lease"));
+    backend.setConsistentIndex(index, 3);
+  };
+}
+
+export async function writeBbolt(path: string, filling: (backend: Backend) => void): Promise<void> {
+  writeFileSync(path, await bboltOf(filling));
+}

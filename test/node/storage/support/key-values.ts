@@ -1,0 +1,16 @@
+/** Values as the keyspace keeps them. */
+import type { Backend } from "#node/storage/backend.ts";
+import { Writer } from "#wire/proto/wire.ts";
+
+/** A mvccpb.KeyValue with this key and value; without a value: that of a tombstone. */
+export function keyValue(key: string, value = ""): Uint8Array {
+  const writer = new Writer(key.length + value.length + 20);
+  writer.bytes(1, Buffer.from(key));
+  if (value !== "") writer.bytes(5, Buffer.from(value));
+  return writer.take();
+}
+
+/** Puts a revision of a key of its own. */
+export function write(backend: Pick<Backend, "putRevision">, main: number, sub: number, value = "v"): void {
+  backend.putRevision(main, sub, false, keyValue(`key-${main}-${sub}`, value));
+}

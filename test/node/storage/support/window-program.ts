@@ -1,0 +1,61 @@
+/**
+ * Writes into a backend until it is killed, or until the disk is full. Entry `n` puts revision `n` and takes away the one
+ * that is `WINDOW` before it; so what is there can be told from the consistent index. Says what is durable.
+ *
+ * The window reuses the space that it frees, so it may never notice a full disk. After SIGUSR2 each entry also adds a value
+ * that is never deleted.
+ *
+ * With a third argument, the program kills itself as soon as the entry with that index is durable.
+ */
+import { mkdirSync } from "node:fs";
+import { flushCompileCache } from "node:module";
+import { setImmediate } from "node:timers/promises";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { Backend } from "#node/storage/backend.ts";
+import { openBackend } from "#node/storage/open-backend.ts";
+import { write } from "./key-values.ts";
+import { objectionToWindow, WINDOW } from "./window.ts";
+
+// This program is killed, so it would otherwise strip its types again at every start.
+flushCompileCache();
+
+const [folder = "", valueBytes = "200", lastIndex] = process.argv.slice(2);
+const value = "v".repeat(Number(valueBytes));
+let isGrowing = false;
+process.on("SIGUSR2", () => (isGrowing = true));
+
+mkdirSync(folder, { recursive: true });
+const backend: Backend = await openBackend(
+  { folder, logger: silentLogger },
+  { isNew: false, snapshotIndex: 0 },
+);
+const stopped = new AbortController();
+async function tellFailure(): Promise<void> {
+  const { code, message } = await backend.failed;
+  console.log(`failed ${code} ${message}`);
+  stopped.abort();
+}
+void tellFailure();
+console.log(`opened ${backend.consistentIndex}`);
+console.log(objectionToWindow(backend) ?? "intact");
+
+async function tellDurable(): Promise<void> {
+  console.log(`durable ${await backend.makeDurable()}`);
+}
+
+for (let index = Math.max(1, backend.consistentIndex) + 1; !stopped.signal.aborted; index += 1) {
+  write(backend, index, 0, value);
+  if (index - WINDOW > 1) backend.deleteRevisions([{ main: index - WINDOW, sub: 0 }]);
+  backend.put("lease", "\u0001", Buffer.from(`${index}`));
+  if (isGrowing) backend.put("lease", `ballast ${index}`, Buffer.from(value));
+  backend.setConsistentIndex(index, 1);
+  if (index === Number(lastIndex)) {
+    await backend.makeDurable();
+    process.kill(process.pid, "SIGKILL");
+  }
+  if (index % 37 === 0) backend.commit();
+  if (index % 211 === 0) tellDurable().catch(() => {});
+  if (index % 701 === 0) backend.defragment().catch(() => {});
+  if (index % 20 === 0) await setImmediate();
+}
+await backend.close();

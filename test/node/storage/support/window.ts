@@ -1,0 +1,18 @@
+/** The data that `window-program` writes. */
+import type { Backend } from "#node/storage/backend.ts";
+
+export const WINDOW = 50;
+
+/** Exactly what the entries up to the consistent index have done, or what is not so. */
+export function objectionToWindow(backend: Backend): string | undefined {
+  const { consistentIndex: index } = backend;
+  const mains = [...backend.revisions(0)].map(({ main }) => main).join(" ");
+  const first = Math.max(2, index - WINDOW + 1);
+  const expected = Array.from({ length: Math.max(0, index - first + 1) }, (_, i) => first + i).join(" ");
+  if (mains !== expected) return `at entry ${index} there are the revisions ${mains}`;
+  const item = backend.get("lease", "\u0001");
+  const said = item === undefined ? undefined : Buffer.from(item).toString();
+  return said === (index === 0 ? undefined : `${index}`)
+    ? undefined
+    : `at entry ${index} the lease says ${said}`;
+}
