@@ -18,7 +18,7 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
-const S3 = "src/wire/backup/s3-destination.ts";
+const S3 = "src/agent/backup/s3-destination.ts";
 const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 /** A program of its own, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";

@@ -133,7 +133,7 @@ class MemberLifecycle {
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
-    const join = config.hasJoinUrl ? await import("./replace/native-join.ts") : undefined;
+    const join = config.hasJoinUrl ? await import("#agent/native-join.ts") : undefined;
     // Each founder asks the others whether they already run, and a held request would delay it.
     if (join !== undefined && !isRestart) peers.refusePath("/members");
     const found = isRestart

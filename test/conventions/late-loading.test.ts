@@ -22,7 +22,7 @@ const AT_START = [
   "src/node/state/auth/bcrypt.ts",
   "src/node/state/auth/jwt-tokens.ts",
   // A member lists its backups as soon as it has started.
-  "src/wire/backup/open-destination.ts",
+  "src/agent/backup/open-destination.ts",
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",
   "src/wire/web/assets.ts",

@@ -3,7 +3,7 @@ import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { PASS_TRIAL } from "../interop/replace/under-join.ts";
+import { PASS_TRIAL } from "../interop/agent/under-join.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {

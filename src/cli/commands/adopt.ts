@@ -1,8 +1,9 @@
 /** `quorate adopt`: gives a running cluster a signed token, or points an existing token at it. */
 
-import { adoptCluster } from "#client/signed/adopt-cluster.ts";
+import { ACCESS_FLAGS, clientAccess } from "#agent/member/cluster-access.ts";
+import { readCluster } from "#agent/member/read-cluster.ts";
+import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
-import { readCluster } from "#client/signed/read-cluster.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
@@ -16,7 +17,6 @@ import {
 } from "#lib/flags/flags.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { plural } from "#lib/plural.ts";
-import { ACCESS_FLAGS, clientAccess } from "#node/replace/cluster-access.ts";
 import { reachOf } from "#tools/doctor/hosts.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";

@@ -1,6 +1,27 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
 import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { EtcdCommand } from "#agent/member/etcd-command.ts";
+import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#agent/member/join-flags.ts";
+import { joinWording } from "#agent/member/join-wording.ts";
+import type { JoinerOptions } from "#agent/member/joiner-options.ts";
+import {
+  findEtcd,
+  runEtcd,
+  runSideProcess,
+  type SideTask,
+  START_AGAIN,
+  sideProcess,
+} from "#agent/member/run-etcd.ts";
+import { srvSettings } from "#agent/member/srv-settings.ts";
+import { tryEtcd } from "#agent/member/try-etcd.ts";
+import { checkRestart, explainRestart } from "#agent/membership/check-restart.ts";
+import { Joiner, type Start } from "#agent/membership/joiner.ts";
+import { OpenJoiner } from "#agent/membership/open-joiner.ts";
+import { refuseUnusedToken } from "#agent/membership/refuse-unused-token.ts";
+import { RecoveryGuard } from "#agent/recovery/recovery-guard.ts";
+import { signedTokenOf } from "#agent/token/signed-token-of.ts";
+import { accompanyMember } from "#agent/upkeep/accompany-member.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { forgetProxy, inaccessible } from "#etcd/data-dir/data-dir.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
@@ -14,27 +35,6 @@ import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
-import { accompanyMember } from "#node/replace/accompany-member.ts";
-import { Joiner, type Start } from "#node/replace/joiner.ts";
-import type { JoinerOptions } from "#node/replace/joiner-options.ts";
-import { RecoveryGuard } from "#node/replace/recovery/recovery-guard.ts";
-import { checkRestart, explainRestart } from "#node/replace/restart/check-restart.ts";
-import { signedTokenOf } from "#node/replace/signed-token-of.ts";
-import { EtcdCommand } from "#tools/join/etcd-command.ts";
-import { JOIN_FLAGS, type JoinValues, joiningConfig } from "#tools/join/join-flags.ts";
-import { joinWording } from "#tools/join/join-wording.ts";
-import { OpenJoiner } from "#tools/join/open-joiner.ts";
-import { refuseUnusedToken } from "#tools/join/refuse-unused-token.ts";
-import {
-  findEtcd,
-  runEtcd,
-  runSideProcess,
-  type SideTask,
-  START_AGAIN,
-  sideProcess,
-} from "#tools/join/run-etcd.ts";
-import { srvSettings } from "#tools/join/srv-settings.ts";
-import { tryEtcd } from "#tools/join/try-etcd.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, STOP_SIGNALS } from "../support/stop-signal.ts";
 
@@ -127,7 +127,7 @@ function optionsOf(values: JoinValues, config: NodeConfig): JoinerOptions {
     // etcd does not remove the mark, so it must disappear together with the member's data.
     markDir: dataPaths(config).member,
     listens: false,
-    logger: createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("node/replace"),
+    logger: createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent"),
     signal: new AbortController().signal,
   };
 }

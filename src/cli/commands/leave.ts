@@ -1,10 +1,11 @@
 /** `quorate leave`: removes a member on purpose. */
+
+import { operatorAccess } from "#agent/member/cluster-access.ts";
+import { lastReport, removeMembers } from "#agent/membership/remove-members.ts";
+import { labelOf } from "#agent/rules/decide-join.ts";
 import { UsageError } from "#lib/errors.ts";
 import { text } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
-import { operatorAccess } from "#node/replace/cluster-access.ts";
-import { labelOf } from "#node/replace/decide-join.ts";
-import { lastReport, removeMembers } from "#tools/leave/remove-members.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { deadlineAfter, removalFlags } from "../support/removal-flags.ts";
 import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "../support/signed-token-at.ts";

@@ -118,7 +118,7 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
   const join =
-    config.hasJoinUrl && config.proxy === "off" ? await import("#node/replace/native-join.ts") : undefined;
+    config.hasJoinUrl && config.proxy === "off" ? await import("#agent/native-join.ts") : undefined;
   const guard = join?.guardNode(config, log.logger, starting.signal);
   const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
   // Each further round follows a recovery, which needs the member stopped.
@@ -193,7 +193,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
 
 async function findPeers(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
   if (!config.hasJoinUrl) return proxyPeerUrls(config, tools);
-  const found = await (await import("#node/replace/native-join.ts")).bootstrapOrReplace(config, tools);
+  const found = await (await import("#agent/native-join.ts")).bootstrapOrReplace(config, tools);
   assert(found.type === "proxy", () => "a node with --proxy became a member");
   return found.peerUrls;
 }

@@ -1,11 +1,11 @@
 /** `quorate recover`: restores a cluster that has lost its quorum, or all its machines. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { ANSWER_MS, Recovery } from "#agent/recovery/recover-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, formatDuration, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { nextLine } from "#tools/ctl/input.ts";
-import { ANSWER_MS, Recovery } from "#tools/recover/recover-cluster.ts";
 import { defineCommand } from "../support/command.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "../support/service-flags.ts";
 import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "../support/signed-token-at.ts";

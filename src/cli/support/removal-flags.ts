@@ -1,8 +1,9 @@
 /** The flags and the time limit that `quorate leave` and `quorate token resize` share. */
+
+import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { duration, formatDuration, withoutVariable } from "#lib/flags/flags.ts";
-import { ACCESS_FLAGS } from "#node/replace/cluster-access.ts";
 
 /** @param timeout The default of `--timeout`. It has no variable, because QUORATE_TIMEOUT limits single requests. */
 export const removalFlags = (timeout: string) => ({

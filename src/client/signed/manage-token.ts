@@ -1,8 +1,9 @@
 /** The operator's changes to a signed token. Each can throw the errors of `SignedToken`, including `wrong_clock`. */
+
+import { type Reporter, readIfKnown, repeatIfStale } from "#agent/token/report-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
 import { nextReport, type ReportContent, votersIn } from "./next-report.ts";
-import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
 
 /** The default founding window of a new token. */
 export const FOUNDING_WINDOW_MS = 24 * 3_600_000;

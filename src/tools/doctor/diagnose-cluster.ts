@@ -1,12 +1,12 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
+import { isSame } from "#agent/membership/verify-member.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
-import { isSame } from "#node/replace/verify-member.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";

@@ -1,5 +1,6 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
+import { joiningConfig } from "#agent/member/join-flags.ts";
 import { findDefaultHost } from "#etcd/config/default-host.ts";
 import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#etcd/config/etcd-dialect.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
@@ -9,7 +10,6 @@ import { RefusedError, UsageError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { joiningConfig } from "../join/join-flags.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { withoutUnknown } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";

@@ -1,10 +1,10 @@
 /** Reads the flags of the `quorate join` that wraps a member. */
 import { existsSync } from "node:fs";
+import { JOIN_FLAGS, type JoinValues } from "#agent/member/join-flags.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
-import { JOIN_FLAGS, type JoinValues } from "../join/join-flags.ts";
 import type { Launch } from "./files/launch.ts";
 
 /** @returns undefined if the member is started directly. @throws UsageError */

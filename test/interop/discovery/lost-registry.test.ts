@@ -5,7 +5,7 @@ import { etcdctl, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { byStore } from "#test/support/test-store.ts";
-import { asNode, reported, underJoin } from "../replace/under-join.ts";
+import { asNode, reported, underJoin } from "../agent/under-join.ts";
 
 test("tokens and DNS names come back with the next reports after a registry loss, and a replacement then works", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));

@@ -2,10 +2,11 @@
  * Runs one seed of the backup simulator. Members with wrong clocks die, lose their quorum and meet failing destinations,
  * and the cluster is restored under a new ID. Afterwards, each destination must get one backup an interval.
  */
-import { BackupResults } from "#client/signed/backup-results.ts";
+
+import { type BackupInfo, newestFirst } from "#agent/backup/backup-info.ts";
+import { BackupResults } from "#agent/backup/backup-results.ts";
+import { type BackupPort, BackupSchedule } from "#agent/backup/backup-schedule.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type BackupPort, BackupSchedule } from "#node/replace/backup/backup-schedule.ts";
-import { type BackupInfo, newestFirst } from "#wire/backup/backup-info.ts";
 import { EventCounts } from "../coverage.ts";
 import { Random } from "../random.ts";
 import { check } from "../registry/ledger.ts";

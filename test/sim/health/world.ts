@@ -1,10 +1,10 @@
 /** A cluster whose members run the real reporter against the real rules of an honest service. */
-import { BackupResults } from "#client/signed/backup-results.ts";
-import { HealthWatch, type Sighting } from "#client/signed/health-watch.ts";
-import { keepReporting } from "#client/signed/keep-reporting.ts";
+import { BackupResults } from "#agent/backup/backup-results.ts";
+import type { Reporter } from "#agent/token/report-cluster.ts";
+import { reportMemory } from "#agent/token/report-memory.ts";
+import { HealthWatch, type Sighting } from "#agent/upkeep/health-watch.ts";
+import { keepReporting } from "#agent/upkeep/keep-reporting.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
-import type { Reporter } from "#client/signed/report-cluster.ts";
-import { reportMemory } from "#client/signed/report-memory.ts";
 import { type Verified, type VerifiedState, verifyAs } from "#client/signed/verify-state.ts";
 import { isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
 import { healthOf } from "#discovery/rules/signed/current-members.ts";

@@ -3,16 +3,16 @@
  * and checks their decisions against the truth.
  */
 
+import { Founding, type PeerView } from "#agent/membership/founding.ts";
+import { reportMemory } from "#agent/token/report-memory.ts";
+import { keepReporting } from "#agent/upkeep/keep-reporting.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { keepReporting } from "#client/signed/keep-reporting.ts";
-import { reportMemory } from "#client/signed/report-memory.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { messageOf, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { Founding, type PeerView } from "#node/replace/founding.ts";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { isNewer, type Report } from "#wire/signed/messages.ts";

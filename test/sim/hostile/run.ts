@@ -1,5 +1,5 @@
 /** Runs one seed of a signed token whose service lies. Then the service turns honest, and the token's cluster must heal. */
-import { adoptCluster } from "#client/signed/adopt-cluster.ts";
+import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";

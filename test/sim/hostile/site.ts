@@ -1,7 +1,8 @@
 /** One of the clusters that a token's machines have founded, as the replacement simulator's model. */
+
+import type { PeerView } from "#agent/membership/founding.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import type { FoundedCluster } from "#etcd/members/founding.ts";
-import type { PeerView } from "#node/replace/founding.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { EventCounts } from "../coverage.ts";

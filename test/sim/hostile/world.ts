@@ -1,5 +1,5 @@
 /** The state of one simulated signed token: its service, which may lie, its machines and the clusters that they found. */
-import type { ReportMemory } from "#client/signed/report-memory.ts";
+import type { ReportMemory } from "#agent/token/report-memory.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { HostileService, LIES, type Lie, TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
 import type { HttpClient } from "#wire/client/http-client.ts";

@@ -2,8 +2,8 @@
  * One run of `quorate join`, as the cluster and clock of the real `Replacement`. It may crash or pause before and after
  * every call. The safety rules are checked when a member change is sent.
  */
-import { LOCK_TTL_SECONDS, Replacement, SURVEY_VALID_MS } from "#node/replace/replacement.ts";
-import type { Admission, JoinLock, RunningCluster, Survey } from "#node/replace/survey.ts";
+import { LOCK_TTL_SECONDS, Replacement, SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
+import type { Admission, JoinLock, RunningCluster, Survey } from "#agent/rules/survey.ts";
 import { check } from "../registry/ledger.ts";
 import { fail, type ModelMember, TICK_MS } from "./model-cluster.ts";
 import type { JoinWorld } from "./world.ts";

@@ -1,9 +1,10 @@
 /** One run of `quorate leave` or of a shrink, as the cluster and clock of the real `Departure`. It has a newcomer's faults. */
+
+import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
+import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
+import type { Roster } from "#agent/rules/decide-leave.ts";
+import type { JoinLock } from "#agent/rules/survey.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { SURVEY_VALID_MS } from "#node/replace/replacement.ts";
-import type { JoinLock } from "#node/replace/survey.ts";
-import type { Roster } from "#tools/leave/decide-leave.ts";
-import { Departure, type ShrinkingCluster } from "#tools/leave/departure.ts";
 import { check } from "../registry/ledger.ts";
 import { JoinProcess } from "./join-process.ts";
 import { type ModelMember, TICK_MS } from "./model-cluster.ts";

@@ -1,10 +1,10 @@
 /** A model of an etcd cluster as joining machines see it, and the truth that they cannot see. */
 
+import type { JoinRecord } from "#agent/rules/join-record.ts";
+import type { PeerTraffic } from "#agent/rules/peer-traffic.ts";
+import type { Survey } from "#agent/rules/survey.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { JoinRecord } from "#node/replace/join-record.ts";
-import type { PeerTraffic } from "#node/replace/peer-traffic.ts";
-import type { Survey } from "#node/replace/survey.ts";
 
 export const REPLACE_AFTER_MS = 20_000;
 

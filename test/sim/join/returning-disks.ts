@@ -1,7 +1,8 @@
 /** Machines boot with the disks of past and present members: intact, damaged, foreign, at new addresses, or as two copies at once. */
-import type { OwnData, RestartDecision } from "#node/replace/restart/decide-restart.ts";
-import { Restart } from "#node/replace/restart/restart.ts";
-import type { Survey } from "#node/replace/survey.ts";
+
+import { Restart } from "#agent/membership/restart.ts";
+import type { OwnData, RestartDecision } from "#agent/rules/decide-restart.ts";
+import type { Survey } from "#agent/rules/survey.ts";
 import { check } from "../registry/ledger.ts";
 import { Crash, JoinProcess } from "./join-process.ts";
 import { type ModelMember, REPLACE_AFTER_MS } from "./model-cluster.ts";

@@ -1,7 +1,8 @@
 /** Runs one seed of the replacement simulator. Machines die and newcomers compete under faults, and then the cluster must heal. */
+
+import type { Entry } from "#agent/membership/replacement.ts";
+import type { Newcomer } from "#agent/rules/decide-join.ts";
 import { hasCode } from "#lib/errors.ts";
-import type { Newcomer } from "#node/replace/decide-join.ts";
-import type { Entry } from "#node/replace/replacement.ts";
 import { check } from "../registry/ledger.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { Crash, JoinProcess } from "./join-process.ts";

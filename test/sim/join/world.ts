@@ -1,5 +1,5 @@
 /** The state of one simulated run of replacements, and the faults that strike its members. */
-import { SURVEY_VALID_MS } from "#node/replace/replacement.ts";
+import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
 import { EventCounts } from "../coverage.ts";
 import { Random } from "../random.ts";
 import { VirtualTime } from "../registry/virtual-time.ts";

@@ -1,9 +1,10 @@
 /** One address, with its disk and its process. It runs the real `Standby`, and checks its actions against the truth. */
+
+import { Standby } from "#agent/recovery/standby.ts";
+import type { KeptReport, RecoveryDisk, StandbyPorts } from "#agent/recovery/standby-ports.ts";
 import { nextReport, trustedReport } from "#client/signed/next-report.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { Standby } from "#node/replace/recovery/standby.ts";
-import type { KeptReport, RecoveryDisk, StandbyPorts } from "#node/replace/recovery/standby-ports.ts";
 import { RECOVERY_VALID_MS, type ReportedMember } from "#wire/signed/messages.ts";
 import { Crash } from "../join/join-process.ts";
 import { check } from "../registry/ledger.ts";

@@ -1,6 +1,7 @@
 /** Runs one seed of disasters and recoveries. Then the faults end, and one more run of the command must heal the cluster. */
+
+import { ANSWER_MS, Recovery } from "#agent/recovery/recover-cluster.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { ANSWER_MS, Recovery } from "#tools/recover/recover-cluster.ts";
 import type { Offer } from "#wire/signed/messages.ts";
 import { Crash } from "../join/join-process.ts";
 import { check } from "../registry/ledger.ts";

@@ -2,11 +2,11 @@
 import { existsSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { BackupStore } from "#agent/backup/backup-store.ts";
+import { openDestination } from "#agent/backup/open-destination.ts";
 import { quorate } from "#test/cli/support/command.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { encryptedFormat } from "#wire/backup/backup-format.ts";
-import { BackupStore } from "#wire/backup/backup-store.ts";
-import { openDestination } from "#wire/backup/open-destination.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const joinUrlOf = (key: TokenKey): string => `http://127.0.0.1:1/${key.token}#${key.reveal()}`;

@@ -1,9 +1,9 @@
 /** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
+import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { hasCode } from "#lib/errors.ts";
+import { bytesOf } from "#test/agent/backup/memory-destination.ts";
 import { Random } from "#test/sim/random.ts";
-import { bytesOf } from "#test/wire/backup/memory-destination.ts";
-import { encryptedFormat, PLAIN_FORMAT } from "#wire/backup/backup-format.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const [BACKUPS, NAMES, CONTENTS] = [8, 400, 12];

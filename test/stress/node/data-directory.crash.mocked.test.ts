@@ -5,6 +5,7 @@
 import { cpSync, existsSync, globSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
+import { RecoveryFolder } from "#agent/member/data/recovery-folder.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
@@ -12,7 +13,6 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
-import { RecoveryFolder } from "#node/replace/recovery/recovery-folder.ts";
 import { defragmentFile } from "#node/storage/defragment-file.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { newestGeneration, removeGeneration } from "#node/storage/generations.ts";

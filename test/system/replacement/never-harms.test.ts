@@ -2,7 +2,7 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { PASS_TRIAL } from "#test/interop/replace/under-join.ts";
+import { PASS_TRIAL } from "#test/interop/agent/under-join.ts";
 import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";

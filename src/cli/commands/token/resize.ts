@@ -1,5 +1,7 @@
 /** `quorate token resize`: changes the size of a signed token, and removes the surplus members. */
 
+import { operatorAccess } from "#agent/member/cluster-access.ts";
+import type { Removal } from "#agent/membership/remove-members.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { deadlineAfter, removalFlags } from "#cli/support/removal-flags.ts";
 import { signedTokenAt } from "#cli/support/signed-token-at.ts";
@@ -8,8 +10,6 @@ import { votersIn } from "#client/signed/next-report.ts";
 import { UsageError } from "#lib/errors.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { plural } from "#lib/plural.ts";
-import { operatorAccess } from "#node/replace/cluster-access.ts";
-import type { Removal } from "#tools/leave/remove-members.ts";
 
 const HELP = `quorate token resize: grow or shrink a running cluster
 
@@ -53,7 +53,7 @@ export const resize = defineCommand({
 
 /** The other `token` commands do not load the member API. */
 async function shrink(removal: Removal, size: number): Promise<void> {
-  const { removeMembers } = await import("#tools/leave/remove-members.ts");
+  const { removeMembers } = await import("#agent/membership/remove-members.ts");
   await removeMembers(removal, async (departure) => {
     // The token keeps its size unless the cluster has a quorum and accepts the credentials.
     await departure.roster();

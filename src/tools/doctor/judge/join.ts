@@ -1,6 +1,6 @@
 /** Reports how far a machine has come in replacing a member or filling a vacancy. */
-import { labelOf, sharesUrl } from "#node/replace/decide-join.ts";
-import { JOIN_RECORD_KEY, type JoinRecord } from "#node/replace/join-record.ts";
+import { labelOf, sharesUrl } from "#agent/rules/decide-join.ts";
+import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/join-record.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import type { HealthFacts } from "../ask/health.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";

@@ -1,8 +1,8 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
+import { labelOf, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
-import { labelOf, sharesUrl, votersOf } from "#node/replace/decide-join.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";
 

@@ -1,10 +1,10 @@
 /** Makes the dry run of `quorate join` or `quorate node`, with the member's own credentials. */
 
+import { credentialsIn } from "#agent/member/cluster-access.ts";
+import { type Explanation, Joiner } from "#agent/membership/joiner.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { credentialsIn } from "#node/replace/cluster-access.ts";
-import { type Explanation, Joiner } from "#node/replace/joiner.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { JoinRecord } from "#node/replace/join-record.ts";
+import type { JoinRecord } from "#agent/rules/join-record.ts";
 import { judgeJoin } from "#tools/doctor/judge/join.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 

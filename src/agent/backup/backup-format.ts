@@ -1,0 +1,61 @@
+/** The names and contents of backups. */
+import { createHmac, timingSafeEqual } from "node:crypto";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { BackupInfo } from "./backup-info.ts";
+import type { Chunks } from "./destination.ts";
+import { decrypt, encrypt } from "./streaming-aead.ts";
+
+export interface BackupFormat {
+  /** Starts every name. */
+  readonly prefix: string;
+  nameOf(info: BackupInfo): string;
+  /** @returns undefined for every name that `nameOf` has not made. */
+  parse(name: string): BackupInfo | undefined;
+  seal(name: string, plain: Chunks): Chunks;
+  /** The result throws RefusedError backup_damaged. */
+  open(name: string, sealed: Chunks): Chunks;
+}
+
+const TIME = /-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
+const POSITION = /Z-g(\d{1,16})-r(\d{1,16})-([0-9a-f]{1,16})-/;
+const TOKEN_DIGITS = 12;
+const MAC_DIGITS = 32;
+
+/** `KIND-TOKEN-TIME-gGENERATION-rREVISION-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing without a download. */
+export function encryptedFormat(key: TokenKey, kind: "cluster" | "discovery" = "cluster"): BackupFormat {
+  const prefix = `${kind}-${key.token.slice(0, TOKEN_DIGITS)}-`;
+  const [nameKey, contentKey] = [key.derive("backup name"), key.derive("backup content")];
+  const nameOf = ({ time, generation, revision, clusterId }: BackupInfo): string => {
+    const position = kind === "cluster" ? `-g${generation}-r${revision}-${clusterId}` : "";
+    const text = prefix + stampOf(time) + position;
+    return `${text}-${createHmac("sha256", nameKey).update(text).digest("hex").slice(0, MAC_DIGITS)}.backup`;
+  };
+  return {
+    prefix,
+    nameOf,
+    parse: (name) => parseName(name, nameOf),
+    seal: (name, plain) => encrypt(contentKey, name, plain),
+    open: (name, sealed) => decrypt(contentKey, name, sealed),
+  };
+}
+
+/** `discovery-TIME.db`: the registry's SQLite file, for a service without a secret. */
+export const PLAIN_FORMAT: BackupFormat = {
+  prefix: "discovery-",
+  nameOf: ({ time }) => `discovery-${stampOf(time).replace(/\.\d+/, "")}.db`,
+  parse: (name) => parseName(name, (info) => PLAIN_FORMAT.nameOf(info)),
+  seal: (_name, plain) => plain,
+  open: (_name, sealed) => sealed,
+};
+
+const stampOf = (time: number): string => new Date(time).toISOString().replaceAll(/[-:]/g, "");
+
+/** Reads the fields leniently, and accepts them only if they produce exactly this name. */
+function parseName(name: string, nameOf: BackupFormat["nameOf"]): BackupInfo | undefined {
+  const time = Date.parse(TIME.exec(name)?.[0].replace(TIME, "$1-$2-$3T$4:$5:$6Z") ?? "");
+  if (Number.isNaN(time)) return undefined;
+  const [, generation = 0, revision = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
+  const info = { time, clusterId, generation: Number(generation), revision: Number(revision) };
+  const [given, expected] = [Buffer.from(name), Buffer.from(nameOf(info))];
+  return given.length === expected.length && timingSafeEqual(given, expected) ? info : undefined;
+}

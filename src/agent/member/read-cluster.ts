@@ -1,0 +1,86 @@
+/** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
+
+import type { ClusterView } from "#client/signed/next-report.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
+
+const TIMEOUT_MS = 5000;
+/** Removed members can leave any number of alarms behind. */
+const ALARMS_MAX = 16;
+const ANY_KEY = rpc.newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
+
+/**
+ * @throws EnvironmentError cluster_unavailable without a quorum or from a removed member, or learner_not_ready.
+ * @throws RefusedError join_denied if the member rejects the credentials.
+ */
+export async function readCluster(member: Pick<MemberConnection, "call" | "endpoint">): Promise<ClusterView> {
+  const deadline = performance.now() + TIMEOUT_MS;
+  try {
+    // etcd 3.4 lists members without asking a quorum, so a linearizable read first brings the member up to date.
+    // etcd checks the permission after that, so a denied read does as well.
+    await member.call(rpc.KV.Range, ANY_KEY, deadline).catch(ignoreDenial);
+    const { header, members } = await member.call(rpc.Cluster.MemberList, { linearizable: true }, deadline);
+    const status = await member.call(rpc.Maintenance.Status, {}, deadline).catch(ignoreDenial);
+    if (header === undefined || !members.some(({ id }) => id === header.memberId))
+      throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
+    return {
+      clusterId: formatId(header.clusterId),
+      members: members.map(reportedMember),
+      isLeader: status === undefined || status.leader === header.memberId,
+      leader: status?.leader ? formatId(status.leader) : undefined,
+      alarms: status?.errors.flatMap(alarmIn).slice(0, ALARMS_MAX),
+    };
+  } catch (cause) {
+    if (!(cause instanceof EtcdError)) throw cause;
+    const problem = `cannot read the members from ${member.endpoint}: ${cause.message}`;
+    if (cause.outcome === "rejected")
+      throw new RefusedError(
+        "join_denied",
+        `${problem}; set ETCDCTL_USER or ETCDCTL_CERT to any user of the cluster`,
+        { cause },
+      );
+    if (cause.is("learnerUnsupported"))
+      throw new EnvironmentError("learner_not_ready", `${problem}; use a voting member`, { cause });
+    throw new EnvironmentError(
+      "cluster_unavailable",
+      `${problem}; check the URL, the certificates and the cluster's quorum`,
+      { cause },
+    );
+  }
+}
+
+function ignoreDenial(error: unknown): undefined {
+  const denials = [
+    "permissionDenied",
+    "userEmpty",
+    "maintenancePermissionDenied",
+    "maintenanceUserEmpty",
+  ] as const;
+  if (error instanceof EtcdError && denials.some((name) => error.is(name))) return undefined;
+  throw error;
+}
+
+/** The status lists alarms as text. Unlike `Alarm`, it needs no entry in the Raft log. */
+function alarmIn(error: string): readonly ReportedAlarm[] {
+  const [, id = "0", type] = /^(?:memberID:(\d{1,20}) +)?alarm:([A-Z]{1,16}) *$/.exec(error) ?? [];
+  return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
+}
+
+function reportedMember({ id, name, peerUrls, clientUrls, isLearner }: rpc.Member): ReportedMember {
+  return {
+    id: formatId(id),
+    name,
+    peerUrls: peerUrls.filter(isTcp),
+    clientUrls: clientUrls.filter(isTcp),
+    isLearner,
+  };
+}
+
+/** A Unix socket means nothing on another machine. */
+function isTcp(url: string): boolean {
+  return url.startsWith("http");
+}

@@ -1,0 +1,181 @@
+/** Implements RunningCluster through one connection to one verified member. No call is repeated, here or elsewhere. */
+
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { Auth, Cluster } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { type ClusterAccess, clusterAccess } from "../member/cluster-access.ts";
+import type { JoinerOptions } from "../member/joiner-options.ts";
+import { PeerProbe } from "../member/peer-probe.ts";
+import { LEFT_KEY } from "../rules/join-record.ts";
+import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
+import { explained } from "./explained.ts";
+import { MemberLink } from "./member-link.ts";
+import { StuckLeader } from "./stuck-leader.ts";
+import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
+
+export interface ClusterLocation {
+  readonly id: bigint;
+  /** From a signed report, or this machine's own. One running member is enough. */
+  readonly peerUrls: readonly string[];
+  /** Returns the peer URLs of the newest signed report. */
+  readonly listed?: () => Promise<readonly string[]>;
+}
+
+export class EtcdCluster implements RunningCluster {
+  readonly #location: ClusterLocation;
+  readonly #access: ClusterAccess;
+  readonly #probe: PeerProbe;
+  #link: MemberLink | undefined;
+  /** The leader at the first survey through that link. */
+  #firstLeaderId: bigint | undefined;
+  #connections = 0;
+  /** The attempts to connect since the last survey. */
+  #attempts = 0;
+  #members: readonly Member[] = [];
+  #answering: ReadonlySet<bigint> = new Set();
+  readonly #stuck = new StuckLeader(() => performance.now());
+  #leaderId: bigint | undefined;
+  #isClosed = false;
+
+  constructor(location: ClusterLocation, access: ClusterAccess, probe: PeerProbe) {
+    this.#location = location;
+    this.#access = access;
+    this.#probe = probe;
+  }
+
+  /** Finds the cluster through this machine's running member. @throws the errors of `clusterAccess`. */
+  static ofOwnMember({ config, credentials, signal }: JoinerOptions, id: bigint): EtcdCluster {
+    const access = clusterAccess(config, credentials);
+    const probe = new PeerProbe(config, access, [], signal);
+    return new EtcdCluster({ id, peerUrls: config.advertisePeerUrls }, access, probe);
+  }
+
+  async survey(): Promise<Survey> {
+    const { members, record, alarm } = await this.#read(await this.#connect());
+    const probe = this.#probe;
+    const reach = await Promise.all(members.map((member) => probe.reach(member, this.#location.id)));
+    const answering = members.filter((_, at) => reach[at]?.state === "answering");
+    this.#answering = idsOf(answering);
+    const agreeing = members.filter((_, at) =>
+      reach[at]?.views.some((view) => isSame(view.members, members)),
+    );
+    const areOld = await Promise.all(agreeing.map((member) => probe.predatesLearners(member)));
+    // A member's own claim to lead is not enough.
+    const traffic = [...(await probe.traffic(agreeing))].filter(
+      ([id, { isLeader }]) => !isLeader || id === this.#leaderId,
+    );
+    return {
+      connection: this.#connections,
+      members,
+      record,
+      alarm,
+      answering: this.#answering,
+      listening: idsOf(members.filter((_, at) => reach[at]?.state === "listening")),
+      traffic: new Map(traffic),
+      hasLearners: !areOld.includes(true),
+    };
+  }
+
+  tryLock(): Promise<JoinLock | undefined> {
+    return this.#surveyed.tryLock();
+  }
+
+  async add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission> {
+    const { member, members } = await this.#stuck.watch(
+      this.#surveyed.call("cannot add this machine", Cluster.MemberAdd, { peerUrls, isLearner }, timeoutMs),
+      this.#surveyed.leadership(this.#members, this.#answering),
+    );
+    if (member === undefined)
+      throw new EnvironmentError("peer_answer", "the cluster did not return the added member");
+    return { memberId: member.id, members };
+  }
+
+  async remove(id: bigint, timeoutMs: number): Promise<void> {
+    await this.#surveyed.call(
+      `cannot remove member ${formatId(id)}`,
+      Cluster.MemberRemove,
+      { id },
+      timeoutMs,
+    );
+  }
+
+  async promote(id: bigint, timeoutMs: number): Promise<void> {
+    const problem = `cannot promote learner ${formatId(id)}`;
+    await this.#surveyed.call(problem, Cluster.MemberPromote, { id }, timeoutMs);
+  }
+
+  /** Whether `quorate leave` or a shrink has removed the member. */
+  async hasLeft(id: bigint): Promise<boolean> {
+    return (await this.#surveyed.get(LEFT_KEY)).split(" ").includes(formatId(id));
+  }
+
+  async differs(learner: Member, voters: readonly Member[]): Promise<boolean> {
+    const hashOf = (member: Member, revision: number) =>
+      this.#probe.hash(member, this.#location.id, revision);
+    const own = await hashOf(learner, 0);
+    if (own?.type !== "hash") return false;
+    let isCompared = false;
+    for (const voter of voters) {
+      const other = await hashOf(voter, own.revision);
+      if (other?.type === "hash" && other.hash === own.hash) return false;
+      // A voter may lag or have compacted, which the next attempt outgrows.
+      isCompared ||= other !== undefined;
+    }
+    return isCompared;
+  }
+
+  /** Makes a call that changes nothing, but needs the root role as a member change does. */
+  async checkRole(): Promise<void> {
+    await this.#surveyed.call(undefined, Auth.RoleList, {});
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#link?.connection.close();
+  }
+
+  get #surveyed(): MemberLink {
+    return must(this.#link, () => "a lock or a change must follow a survey");
+  }
+
+  async #connect(): Promise<MemberLink> {
+    if (this.#link !== undefined && this.#link.failure === undefined) return this.#link;
+    this.#link?.connection.close();
+    const { id: clusterId, peerUrls: given, listed } = this.#location;
+    // The service is asked last, so that it cannot delay a machine that finds the cluster without it.
+    const peerUrls = [
+      ...peerUrlsOf(this.#members),
+      ...given,
+      ...(this.#attempts++ > 0 ? ((await listed?.()) ?? []) : []),
+    ];
+    const search = {
+      clusterId,
+      peerUrls,
+      leaderId: this.#leaderId,
+      failedId: this.#firstLeaderId === undefined ? this.#link?.memberId : undefined,
+      access: this.#access,
+      probe: this.#probe,
+    };
+    const link = new MemberLink(await explained(undefined, verifyMember(search)));
+    if (this.#isClosed) link.connection.close();
+    this.#connections++;
+    [this.#link, this.#firstLeaderId] = [link, undefined];
+    return link;
+  }
+
+  async #read(link: MemberLink): ReturnType<MemberLink["read"]> {
+    const seen = await link.read();
+    [this.#members, this.#leaderId, this.#attempts] = [seen.members, seen.leaderId, 0];
+    this.#firstLeaderId ??= seen.leaderId;
+    // Up to etcd 3.5.16, a follower forwards a promotion without the credentials. So the next survey seeks the new leader.
+    if (seen.leaderId !== this.#firstLeaderId && seen.leaderId !== link.memberId) {
+      link.failure = "the leader has changed";
+      throw new EnvironmentError("unavailable", link.failure);
+    }
+    return seen;
+  }
+}
+
+const idsOf = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));

@@ -1,0 +1,34 @@
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { explainFailure } from "../rules/explain-failure.ts";
+
+const DENIALS = [
+  "authFailed",
+  "userEmpty",
+  "permissionDenied",
+  "noPasswordUser",
+  "maintenanceUserEmpty",
+  "maintenancePermissionDenied",
+] as const;
+
+/** Converts a failure to the errors of RunningCluster. @param problem Without it, the failure itself names the problem. */
+export async function explained<T>(problem: string | undefined, call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (cause) {
+    if (!(cause instanceof EtcdError)) throw cause;
+    if (DENIALS.some((name) => cause.is(name))) {
+      const advice =
+        "set ETCDCTL_USER and ETCDCTL_PASSWORD, or ETCDCTL_CERT and ETCDCTL_KEY, for a user with the root role";
+      throw new RefusedError(
+        "join_denied",
+        `the cluster denies access to its member API: ${cause.message}; ${advice}`,
+        { cause },
+      );
+    }
+    const code = cause.is("unhealthy") || cause.is("notEnoughStarted") ? "unhealthy" : "unavailable";
+    const message =
+      problem === undefined ? explainFailure(cause.message).message : `${problem}: ${cause.message}`;
+    throw new EnvironmentError(code, message, { cause });
+  }
+}

@@ -1,0 +1,287 @@
+/**
+ * Decides whether a machine without data founds a signed token's cluster or joins it (docs/internals/replacement.md).
+ * Every message is authentic, but the service chooses which ones it shows. Pure: the simulator runs this class against
+ * a service that lies.
+ */
+import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { EnvironmentError, hasCode, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
+import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { foundingToken } from "#wire/signed/founding-token.ts";
+import {
+  CLOCK_SKEW_MAX_MS,
+  type Descriptor,
+  type Envelope,
+  isNewer,
+  type Report,
+  type SignedRegistration,
+} from "#wire/signed/messages.ts";
+import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
+
+/** The pause between reads grows with the time since the token last changed: one second after two minutes. */
+const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };
+/** The pause doubles with each failed request. The service can ask for a longer one, up to a limit. */
+const RETRY = { minMs: 1000, maxMs: 30_000, askedMaxMs: 300_000 };
+const LOST_FOUNDERS = "; if most founders are lost, get a new join URL with `quorate new --signed`";
+
+/** The token's messages, after their signatures have been verified. */
+export interface TokenState {
+  readonly descriptor: (Descriptor & { readonly envelope: Envelope }) | undefined;
+  readonly registrations: readonly SignedRegistration[];
+  readonly report: Report | undefined;
+}
+
+export interface FoundingPorts {
+  /** `SignedToken`, with its errors. */
+  readonly token: {
+    readonly key: { readonly token: string };
+    /** The pause that the last response asked for. */
+    readonly retryAfterMs?: number;
+    read(): Promise<TokenState>;
+    post(message: Omit<SignedRegistration, "token"> | Envelope): Promise<TokenState>;
+    checkClock(): void;
+  };
+  /** `PeerProbe`: the views of the peers that answer. */
+  readonly probe: { views(urls: readonly string[]): Promise<readonly PeerView[]> };
+  readonly mark: NonceMark;
+  /** `date` is this machine's time of day, in milliseconds since 1970. */
+  readonly clock: JoinClock & { readonly date: () => number };
+  readonly logger: JoinLogger;
+}
+
+export interface PeerView {
+  readonly clusterId: bigint;
+  readonly members: readonly Pick<Member, "id" | "clientUrls">[];
+}
+
+/** A nonce on this machine's disk. It must be gone once the member has data, because it proves that it never voted. */
+export interface NonceMark {
+  read(): string | undefined;
+  /** Stores a new random nonce durably. */
+  create(): string;
+  remove(): void;
+}
+
+export interface Founder extends Registrant {
+  readonly joinOnly: boolean;
+}
+
+export type Beginning =
+  | { readonly type: "found"; readonly cluster: InitialCluster }
+  | { readonly type: "join"; readonly report: Report };
+
+/** `time` is the timestamp for the registration, in milliseconds since 1970. */
+export type FoundingStep =
+  | Beginning
+  | { readonly type: "wait"; readonly reason: string }
+  | { readonly type: "register"; readonly reason: string; readonly time: number };
+
+export class Founding {
+  readonly #self: Founder;
+  readonly #ports: FoundingPorts;
+  /** The newest messages so far, so that the service cannot take one back. */
+  #descriptor: TokenState["descriptor"];
+  #report: Report | undefined;
+  /** Why this machine is no founder. It stays set, or spare machines would found a cluster after a registry loss. */
+  #excluded: string | undefined;
+  #registeredAt = Number.POSITIVE_INFINITY;
+  #change = { state: "", atMs: 0 };
+  #failures = 0;
+
+  constructor(self: Founder, ports: FoundingPorts) {
+    this.#self = self;
+    this.#ports = ports;
+    this.#excluded = self.joinOnly ? "this machine may only join" : undefined;
+  }
+
+  /** Waits, without a time limit, until this machine may found the cluster or knows which one to join. @throws RefusedError */
+  async begin(): Promise<Beginning> {
+    const { clock, logger, mark } = this.#ports;
+    const wait = waitLog(logger, clock.now);
+    for (;;) {
+      try {
+        let step = await this.#decide(await this.#readOrRestore());
+        if (step.type === "register") step = await this.#decide(await this.#register(step.time));
+        if (step.type === "join") mark.remove();
+        if (step.type === "join" || step.type === "found") return step;
+        this.#failures = 0;
+        wait(step.reason);
+      } catch (error) {
+        wait(reasonToWait(error));
+        this.#failures++;
+      }
+      await clock.sleep(this.#pauseMs());
+    }
+  }
+
+  /** The next step of `begin`. Changes nothing. @throws the errors of `begin`. */
+  async look(): Promise<FoundingStep> {
+    try {
+      return await this.#decide(await this.#ports.token.read());
+    } catch (error) {
+      if (!hasCode(error, "token_unknown")) throw error;
+      return { type: "wait", reason: reasonToWait(error) };
+    }
+  }
+
+  /** The newest report so far, after another attempt to read the token. A joining machine does not depend on it. */
+  async reread(): Promise<Report | undefined> {
+    try {
+      this.#remember(await this.#ports.token.read());
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+    }
+    return this.#report;
+  }
+
+  async #decide(state: TokenState): Promise<FoundingStep> {
+    this.#remember(state);
+    const [descriptor, report] = [this.#descriptor, this.#report];
+    const { registrations } = state;
+    const nonce = this.#ports.mark.read();
+    const isListed = registrations.some((each) => each.nonce === nonce && this.#isTwin(each));
+    if (descriptor !== undefined && registrations.length === descriptor.size) {
+      if (!isListed) this.#excluded ??= "other machines have registered as the founders";
+      const cluster =
+        this.#excluded ?? this.#outsideWindow(descriptor) ?? (await this.#found(descriptor, state));
+      if (typeof cluster !== "string") return { type: "found", cluster };
+      return report === undefined ? awaitReport(cluster, LOST_FOUNDERS) : { type: "join", report };
+    }
+    if (report !== undefined) return { type: "join", report };
+    if (descriptor === undefined || descriptor.foundUntil === 0)
+      return awaitReport("the token has no founders");
+    const count = `${registrations.length} of ${descriptor.size} founders have registered`;
+    const outside = this.#outsideWindow(descriptor);
+    if (outside === undefined && this.#excluded !== undefined) return awaitReport(this.#excluded);
+    if (outside === undefined && isListed)
+      return { type: "wait", reason: `${count}: ${namesOf(registrations)}` };
+    // The token has just been completed, or the service has lost registrations.
+    if ((await this.#ports.probe.views(urlsOf(registrations))).length > 0)
+      return awaitReport(`only ${count}, but one of them already runs`);
+    this.#ports.token.checkClock();
+    if (outside !== undefined) throw this.#windowError(descriptor, outside, count);
+    return { type: "register", reason: count, time: this.#registrationTime(registrations) };
+  }
+
+  /** @returns the cluster, or why this machine must not found it. */
+  async #found(descriptor: Descriptor, { registrations }: TokenState): Promise<InitialCluster | string> {
+    const token = foundingToken(this.#ports.token.key.token, registrations);
+    const [names, urls] = [registrations.map(({ name }) => name), urlsOf(registrations)];
+    if (new Set(names).size < names.length || new Set(urls).size < urls.length)
+      return "the discovery service lists a name or a peer URL twice";
+    const cluster = initialCluster(registrations.map(valueFor), token);
+    const [clusterId, own] = [foundCluster(cluster.members, token).id, memberId(this.#self.peerUrls, token)];
+    const reported = this.#report === undefined ? [] : [this.#report];
+    const probed = await this.#ports.probe.views([
+      ...new Set([...urls, ...reported.flatMap(({ members }) => urlsOf(members))]),
+    ]);
+    for (const view of [...reported.map(viewOf), ...probed]) {
+      if (view.clusterId !== clusterId)
+        return `a founder runs in another cluster, ${formatId(view.clusterId)}`;
+      // A member publishes its client URLs when it first runs.
+      if (view.members.find(({ id }) => id === own)?.clientUrls.length !== 0) {
+        this.#excluded = "this member has run before, or was removed";
+        return this.#excluded;
+      }
+    }
+    // The machine may have been paused during the probe.
+    return this.#outsideWindow(descriptor) ?? cluster;
+  }
+
+  /** @throws RefusedError if another founder has this machine's name or peer URL. */
+  #registrationTime(registrations: readonly SignedRegistration[]): number {
+    const predecessor = registrations.find((each) => this.#isTwin(each) && each.time <= this.#registeredAt);
+    const others = registrations.filter((each) => each !== predecessor);
+    checkNoConflict(
+      this.#self,
+      others.map((each) => ({ value: valueFor(each) })),
+    );
+    return Math.max(this.#ports.clock.date(), (predecessor?.time ?? 0) + 1);
+  }
+
+  #register(time: number): Promise<TokenState> {
+    const { mark, token } = this.#ports;
+    const { name, peerUrls } = this.#self;
+    const nonce = mark.read() ?? mark.create();
+    this.#registeredAt = time;
+    return token.post({ purpose: "registration", time, name, peerUrls, nonce });
+  }
+
+  /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */
+  async #readOrRestore(): Promise<TokenState> {
+    const [{ token }, descriptor] = [this.#ports, this.#descriptor];
+    try {
+      return await token.read();
+    } catch (error) {
+      if (!hasCode(error, "token_unknown") || descriptor === undefined) throw error;
+      if ((this.#excluded ?? this.#outsideWindow(descriptor)) !== undefined) throw error;
+      return token.post(descriptor.envelope);
+    }
+  }
+
+  #remember({ descriptor, registrations, report }: TokenState): void {
+    if (descriptor !== undefined && descriptor.time >= (this.#descriptor?.time ?? 0))
+      this.#descriptor = descriptor;
+    if (report !== undefined && isNewer(report, this.#report)) this.#report = report;
+    const state = namesOf(registrations);
+    if (state !== this.#change.state || this.#change.atMs === 0)
+      this.#change = { state, atMs: this.#ports.clock.now() };
+  }
+
+  /** @returns undefined inside the founding window. */
+  #outsideWindow({ time, foundUntil }: Descriptor): string | undefined {
+    const date = this.#ports.clock.date();
+    if (date > foundUntil) return `the token's founding window ended at ${iso(foundUntil)}`;
+    if (date >= time - CLOCK_SKEW_MAX_MS) return undefined;
+    return `this machine's clock is before the token's creation at ${iso(time)}`;
+  }
+
+  #windowError({ time }: Descriptor, outside: string, count: string): RefusedError {
+    if (this.#ports.clock.date() < time)
+      return new RefusedError("wrong_clock", `${outside}; correct the wrong clock, and try again`);
+    return new RefusedError(
+      "founding_ended",
+      `${outside}, and only ${count}; for a new cluster, get a new join URL with \`quorate new --signed\`; ` +
+        "if the cluster runs, report it with `quorate adopt --discovery JOIN_URL --endpoints …`",
+    );
+  }
+
+  #isTwin(other: Registrant): boolean {
+    return valueFor(other) === valueFor(this.#self);
+  }
+
+  #pauseMs(): number {
+    const { clock, token } = this.#ports;
+    const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
+    if (this.#failures > 0)
+      return Math.max(askedMs, Math.min(RETRY.maxMs, RETRY.minMs * 2 ** (this.#failures - 1)));
+    return Math.min(POLL.maxMs, Math.max(POLL.minMs, (clock.now() - this.#change.atMs) / POLL.quietPerPause));
+  }
+}
+
+/** @throws the error, unless waiting may help. */
+function reasonToWait(error: unknown): string {
+  if (error instanceof EnvironmentError && error.code !== "data_dir") return error.message;
+  if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
+  // The service gives the same advice for an unknown token.
+  if (messageOf(error).includes("quorate adopt")) return messageOf(error);
+  return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
+}
+
+function awaitReport(reason: string, advice = ""): FoundingStep {
+  return { type: "wait", reason: `${reason}, and the cluster has not reported its members yet${advice}` };
+}
+
+function viewOf({ clusterId, members }: Report): PeerView {
+  return {
+    clusterId: BigInt(`0x${clusterId}`),
+    members: members.map(({ id, clientUrls }) => ({ id: BigInt(`0x${id}`), clientUrls })),
+  };
+}
+
+const valueFor = ({ name, peerUrls }: Registrant): string => memberValue(name, peerUrls);
+const namesOf = (all: readonly Registrant[]): string => all.map(({ name }) => name).join(", ");
+const urlsOf = (all: readonly Registrant[]): string[] => all.flatMap(({ peerUrls }) => peerUrls);
+const iso = (ms: number): string => new Date(ms).toISOString();

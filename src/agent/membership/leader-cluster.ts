@@ -1,0 +1,138 @@
+/** Implements ShrinkingCluster through one connection to the leader, which it finds at the client URLs of a signed report. */
+
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import type { OperatorAccess } from "../member/cluster-access.ts";
+import { votersOf } from "../rules/decide-join.ts";
+import type { Roster } from "../rules/decide-leave.ts";
+import { LEFT_KEY, withLeft } from "../rules/join-record.ts";
+import type { JoinLock } from "../rules/survey.ts";
+import type { ShrinkingCluster } from "./departure.ts";
+import { MemberLink } from "./member-link.ts";
+import { StuckLeader } from "./stuck-leader.ts";
+
+export class LeaderCluster implements ShrinkingCluster {
+  readonly #clusterId: bigint;
+  readonly #access: OperatorAccess;
+  readonly #open = new Set<MemberConnection>();
+  #members: readonly Member[];
+  #link: MemberLink | undefined;
+  #leaderId: bigint | undefined;
+  #answering: ReadonlySet<bigint> = new Set();
+  readonly #stuck = new StuckLeader(() => performance.now());
+  #isClosed = false;
+
+  constructor({ clusterId, members }: Report, access: OperatorAccess) {
+    this.#clusterId = BigInt(`0x${clusterId}`);
+    this.#members = members.map((member) => ({ ...member, id: BigInt(`0x${member.id}`) }));
+    this.#access = access;
+  }
+
+  /** The connection of the last roster. */
+  get link(): MemberLink {
+    return must(this.#link, () => "a lock or a change must follow a roster");
+  }
+
+  async roster(): Promise<Roster> {
+    for (let isSecond = false; ; isSecond = true) {
+      if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
+      const seen = await this.link.read();
+      [this.#members, this.#leaderId] = [seen.members, seen.leaderId];
+      if (seen.leaderId === this.link.memberId) return { ...seen, healthy: await this.#healthy() };
+      // A lock that was taken through this connection can no longer allow a change.
+      this.link.failure = "the leader has changed";
+      if (isSecond)
+        throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(seen.leaderId)}`);
+    }
+  }
+
+  tryLock(): Promise<JoinLock | undefined> {
+    return this.link.tryLock();
+  }
+
+  async remove(id: bigint, timeoutMs: number): Promise<void> {
+    const call = this.link.call(
+      `cannot remove member ${formatId(id)}`,
+      Cluster.MemberRemove,
+      { id },
+      timeoutMs,
+    );
+    await this.#stuck.watch(call, this.link.leadership(this.#members, this.#answering, id));
+  }
+
+  async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
+    const problem = `cannot make ${formatId(targetId)} the leader`;
+    await this.link.call(problem, Maintenance.MoveLeader, { targetId }, timeoutMs);
+  }
+
+  async markLeft(id: bigint): Promise<void> {
+    await this.link.put(LEFT_KEY, withLeft(await this.link.get(LEFT_KEY), id));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#open) connection.close();
+  }
+
+  async #connect(): Promise<void> {
+    this.#drop(this.#link?.connection);
+    const voters = votersOf({ members: this.#members });
+    const leader = voters.filter(({ id }) => id === this.#leaderId);
+    this.#leaderId = undefined;
+    const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#prove(member));
+    const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+      const reasons = errors.map(messageOf).join("; ");
+      throw new EnvironmentError("unavailable", `no member that has a leader answers: ${reasons}`);
+    });
+    for (const attempt of attempts) void attempt.then((it) => it === first || this.#drop(it), Boolean);
+    this.#link = new MemberLink(first);
+  }
+
+  async #healthy(): Promise<ReadonlySet<bigint>> {
+    const healthy = new Set<bigint>();
+    const check = async (member: Member): Promise<void> => {
+      try {
+        this.#drop(await this.#prove(member));
+      } catch (error) {
+        // A learner serves no watch, so its rejection is the sign that it runs.
+        const isRejected =
+          error instanceof Error && messageOf(error.cause) === RPC_ERRORS.learnerUnsupported.message;
+        if (!member.isLearner || !isRejected) return;
+      }
+      healthy.add(member.id);
+    };
+    await Promise.all(this.#members.map(check));
+    this.#answering = healthy;
+    return healthy;
+  }
+
+  /** Sends no password. @returns a connection to a server that has the member's IDs, and a leader. */
+  async #prove({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
+    const identity = { clusterId: this.#clusterId, memberId };
+    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;
+    let cause: unknown;
+    for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
+      const connection = new MemberConnection(url, { ...this.#access, identity });
+      this.#open.add(connection);
+      try {
+        await connection.prove();
+        return connection;
+      } catch (error) {
+        this.#drop(connection);
+        problem = `${url}: ${messageOf(error)}`;
+        cause = error;
+      }
+    }
+    throw new EnvironmentError("unavailable", problem, { cause });
+  }
+
+  #drop(connection: MemberConnection | undefined): void {
+    if (connection !== undefined && this.#open.delete(connection)) connection.close();
+  }
+}

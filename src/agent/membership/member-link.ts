@@ -1,0 +1,114 @@
+/** The one verified connection that carries a survey, the lock and a member change. No call is repeated. */
+
+import type { Member } from "#etcd/members/member.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import type { Operation } from "#wire/etcd/keyspace.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { alarmAdvice } from "../rules/alarm-advice.ts";
+import { votersOf } from "../rules/decide-join.ts";
+import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, parseJoinRecord } from "../rules/join-record.ts";
+import type { JoinLock, Survey } from "../rules/survey.ts";
+import { explained } from "./explained.ts";
+import { LOCK_TTL_SECONDS } from "./replacement.ts";
+import type { Leadership } from "./stuck-leader.ts";
+
+const TIMEOUT_MS = 5000;
+
+/** Its methods throw the errors of RunningCluster. After a failure it only revokes its lease, which frees the lock early. */
+export class MemberLink {
+  readonly connection: MemberConnection;
+  /** Why the link must not be used again. */
+  failure: string | undefined;
+  readonly #keys: EtcdKeyspace;
+
+  constructor(connection: MemberConnection) {
+    this.connection = connection;
+    this.#keys = new EtcdKeyspace({ call: this.#call, stream: noWatch, close: () => connection.close() });
+  }
+
+  get memberId(): bigint | undefined {
+    return this.connection.identity?.memberId;
+  }
+
+  /** @param problem Begins the message of a failure, as in `explained`. */
+  call<Q, R>(
+    problem: string | undefined,
+    method: ClientMethod<Q, R>,
+    request: Q,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<R> {
+    return explained(problem, this.#call(method, request, { timeoutMs }));
+  }
+
+  /** etcd 3.4 has no linearizable member list, but the list is current after a linearizable read from the same member. */
+  async read(): Promise<Pick<Survey, "members" | "record" | "alarm"> & { readonly leaderId: bigint }> {
+    const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
+    const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
+    const { leader, errors } = await this.call(undefined, Maintenance.Status, {});
+    return { members, record, alarm: alarmAdvice(errors), leaderId: leader };
+  }
+
+  /** @returns the key's value, or "" if it does not exist. */
+  async get(key: string): Promise<string> {
+    const { pairs } = await explained(undefined, this.#keys.range({ key }, TIMEOUT_MS));
+    return pairs[0]?.value ?? "";
+  }
+
+  async put(key: string, value: string): Promise<void> {
+    const txn = this.#keys.txn({ compare: [], success: [{ type: "put", key, value }] }, TIMEOUT_MS);
+    await explained(`cannot write ${key}`, txn);
+  }
+
+  /** @returns undefined if another machine holds the lock. */
+  async tryLock(): Promise<JoinLock | undefined> {
+    const locking = this.#keys.tryLock(JOIN_LOCK_KEY, LOCK_TTL_SECONDS, TIMEOUT_MS);
+    const held = await explained(`cannot lock ${JOIN_LOCK_KEY}`, locking);
+    if (held === undefined) return undefined;
+    return {
+      release: () => held.release(),
+      write: async (record) => {
+        const key = JOIN_RECORD_KEY;
+        const change: Operation =
+          record === undefined
+            ? { type: "delete", key }
+            : { type: "put", key, value: JSON.stringify(record) };
+        const txn = this.#keys.txn({ compare: [held.fence], success: [change] }, TIMEOUT_MS);
+        if (!(await explained(`cannot write ${key}`, txn)).succeeded)
+          throw new EnvironmentError(
+            "lock_lost",
+            "the lock has expired, so this machine checks the members again",
+          );
+      },
+    };
+  }
+
+  /** Describes the cluster for `StuckLeader`. */
+  leadership(members: readonly Member[], answering: ReadonlySet<bigint>, leavingId?: bigint): Leadership {
+    return {
+      leaderId: this.memberId,
+      voters: votersOf({ members }).map(({ id }) => id),
+      answering,
+      leavingId,
+      moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId }),
+    };
+  }
+
+  readonly #call: EtcdClient["call"] = async (method, request, { timeoutMs }) => {
+    if (this.failure !== undefined && method.path !== Lease.LeaseRevoke.path) throw unavailable(this.failure);
+    try {
+      return await this.connection.call(method, request, performance.now() + timeoutMs);
+    } catch (error) {
+      if (error instanceof EtcdError && error.outcome !== "rejected") this.failure ??= error.message;
+      throw error;
+    }
+  };
+}
+
+function noWatch(): never {
+  throw unavailable("a joining machine does not watch keys");
+}

@@ -1,0 +1,113 @@
+/** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
+import { existsSync } from "node:fs";
+import { checkMemberName } from "#client/registration/check-member-name.ts";
+import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import { ADOPT_ADVICE, ClusterFullError, type Registrant } from "#client/registration/rules.ts";
+import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
+import { TokenClient } from "#client/token-client.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { memberId } from "#wire/proto/member-id.ts";
+import { clusterAccess, credentialsIn } from "../member/cluster-access.ts";
+import type { JoinerOptions } from "../member/joiner-options.ts";
+import { PeerProbe } from "../member/peer-probe.ts";
+import { waitLog } from "../support/wait-log.ts";
+import type { Explanation, Start } from "./joiner.ts";
+
+const RETRY_MS = { min: 1000, max: 30_000 };
+
+type Situation = { readonly reason: string } & (
+  | { readonly type: "register"; readonly isRegistered: boolean }
+  | { readonly type: "new" | "full"; readonly cluster: InitialCluster }
+);
+
+/** Has the methods of `Joiner`. */
+export class OpenJoiner {
+  readonly #options: JoinerOptions;
+  readonly #self: Registrant;
+  readonly #token: TokenClient;
+  readonly #probe: PeerProbe;
+  readonly #mark: RegistrationMark;
+  readonly #id: bigint;
+
+  constructor(options: JoinerOptions) {
+    const { config, signal } = options;
+    checkMemberName(config.name);
+    this.#options = options;
+    this.#self = { name: config.name, peerUrls: config.advertisePeerUrls };
+    this.#token = new TokenClient(config, config.discoveryTls, signal);
+    this.#probe = new PeerProbe(config, clusterAccess(config, credentialsIn({})), [], signal);
+    this.#id = memberId(config.advertisePeerUrls, this.#token.protocol.token);
+    this.#mark = registrationMark(options.markDir, this.#token.protocol.token, this.#id);
+  }
+
+  async prepare(): Promise<Start> {
+    const { logger, markDir, signal } = this.#options;
+    const wait = waitLog(logger, () => performance.now());
+    for (let pauseMs = RETRY_MS.min; ; pauseMs = Math.min(RETRY_MS.max, 2 * pauseMs)) {
+      const situation = await this.#situation().catch((error: unknown) => {
+        if (!(error instanceof EnvironmentError)) throw error;
+        wait(error.message);
+        return undefined;
+      });
+      if (situation?.type === "full") removeRegistrationMark(markDir);
+      if (situation?.type === "register") return this.#register(situation.isRegistered);
+      if (situation !== undefined) return situation;
+      await pause(pauseMs, signal);
+    }
+  }
+
+  async explain(): Promise<Explanation> {
+    const { type, reason } = await this.#situation();
+    if (type === "full") return { type, lines: [`do not join: ${reason}`] };
+    return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
+  }
+
+  async #situation(): Promise<Situation> {
+    const { size, values } = await this.#token.read();
+    const cluster = initialCluster(values, this.#token.protocol.token);
+    const views = () => this.#probe.views([...cluster.members.values()].flat());
+    const isRegistered = values.includes(memberValue(this.#self.name, this.#self.peerUrls));
+    if (values.length < size) {
+      const reason = `${values.length} of ${size} members have registered`;
+      if ((await views()).length === 0) return { type: "register", isRegistered, reason };
+      // The token has just been completed, or it has lost registrations.
+      const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;
+      throw new EnvironmentError("token_behind", problem);
+    }
+    // No process removes the mark once etcd runs, but etcd creates its database before it can vote.
+    const database = `${dataPaths(this.#options.config).snapshots}/db`;
+    if (!isRegistered || !this.#mark.exists() || existsSync(database)) return full(cluster);
+    const clusterId = foundCluster(cluster.members, cluster.token).id;
+    const isAwaited = (await views())
+      .filter((view) => view.clusterId === clusterId)
+      .every(({ members }) => members.find(({ id }) => id === this.#id)?.clientUrls.length === 0);
+    return isAwaited
+      ? { type: "new", cluster, reason: "this machine has registered, and has not run yet" }
+      : full(cluster);
+  }
+
+  async #register(isRegistered: boolean): Promise<Start> {
+    // No founder runs before the token is complete, so a disk that was lost until now held no votes.
+    if (isRegistered) this.#mark.put();
+    const { protocol } = this.#token;
+    try {
+      return {
+        type: "new",
+        cluster: await clusterByToken(protocol, this.#self, { ...this.#options, mark: this.#mark }),
+      };
+    } catch (error) {
+      if (!(error instanceof ClusterFullError)) throw error;
+      removeRegistrationMark(this.#options.markDir);
+      return full(initialCluster(error.values, protocol.token));
+    }
+  }
+}
+
+function full(cluster: InitialCluster): Extract<Start, { type: "full" }> {
+  const count = cluster.members.size;
+  const reason = `the cluster is full (${count} of ${count} members have registered), and this machine has no data; ${ADOPT_ADVICE}`;
+  return { type: "full", cluster, reason };
+}

@@ -1,0 +1,42 @@
+/** Keeps a running cluster from taking a new open token, with which other machines would found a second cluster. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { memberValue } from "#client/registration/initial-cluster.ts";
+import { TokenClient } from "#client/token-client.ts";
+import { registrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { memberId } from "#wire/proto/member-id.ts";
+import type { JoinerOptions } from "../member/joiner-options.ts";
+
+/** A member with data starts after this long, even if the service has not answered. */
+const READ_MS = 2000;
+
+/**
+ * Asks only at a member's first start with a token, so that anybody with the URL cannot block its restarts.
+ * @throws RefusedError token_unused
+ */
+export async function refuseUnusedToken(options: JoinerOptions): Promise<void> {
+  const { name, advertisePeerUrls: peerUrls, dataDir } = options.config;
+  const count = await Promise.race([
+    countIfAbsent(options).catch(() => undefined),
+    sleep(READ_MS, undefined, { ref: false }),
+  ]);
+  if (count === undefined) return;
+  throw new RefusedError(
+    "token_unused",
+    `${dataDir} has the data of a cluster that this token did not found: ${count} have registered, without ${memberValue(name, peerUrls)}, ` +
+      "so other machines could found a second cluster; get a join URL for the running cluster with `quorate adopt --endpoints URL`",
+  );
+}
+
+async function countIfAbsent({ config, markDir }: JoinerOptions): Promise<string | undefined> {
+  const { name, advertisePeerUrls: peerUrls } = config;
+  const client = new TokenClient(config, config.discoveryTls, AbortSignal.timeout(READ_MS));
+  const { token } = client.protocol;
+  const mark = registrationMark(markDir, token, memberId(peerUrls, token));
+  if (mark.exists()) return undefined;
+  const { size, values } = await client.read();
+  if (values.length < size && !values.includes(memberValue(name, peerUrls)))
+    return `${values.length} of ${size} members`;
+  mark.put();
+  return undefined;
+}

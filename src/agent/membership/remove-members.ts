@@ -1,0 +1,76 @@
+/** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
+
+import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import type { OperatorAccess } from "../member/cluster-access.ts";
+import { readCluster } from "../member/read-cluster.ts";
+import { labelOf } from "../rules/decide-join.ts";
+import { explainFailure } from "../rules/explain-failure.ts";
+import { clockUntil } from "../support/clock-until.ts";
+import { closing } from "../support/closing.ts";
+import { type Reporter, reportCluster } from "../token/report-cluster.ts";
+import { reportMemory } from "../token/report-memory.ts";
+import { Departure, type DepartureEvents } from "./departure.ts";
+import { LeaderCluster } from "./leader-cluster.ts";
+
+export interface Removal {
+  readonly token: Reporter["token"];
+  readonly report: Report;
+  readonly access: OperatorAccess;
+  /** Aborts after `timeoutMs`. */
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number;
+  /** Prints a line that is not the command's result. */
+  readonly note: (text: string) => void;
+}
+
+/** @throws EnvironmentError timeout, or the errors of `work`. */
+export function removeMembers<T>(removal: Removal, work: (departure: Departure) => Promise<T>): Promise<T> {
+  const { token, signal, timeoutMs, note } = removal;
+  const cluster = new LeaderCluster(removal.report, removal.access);
+  const print = (line: string): void => void process.stdout.write(`${printable(line)}\n`);
+  let [reason, hasRemoved] = ["", false];
+  const events: DepartureEvents = {
+    waits(text) {
+      if (signal.aborted || text === reason) return;
+      reason = text;
+      note(`waiting: ${text}`);
+    },
+    elected: (member) => print(`Moved the leadership to ${labelOf(member)}`),
+    removed(member) {
+      [reason, hasRemoved] = ["", true];
+      print(`Removed ${labelOf(member)}`);
+    },
+  };
+  return closing(cluster, signal, async () => {
+    try {
+      return await work(new Departure(cluster, clockUntil(signal), events, timeoutMs / 2));
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      const advice =
+        explainFailure(reason).cause === "no_leader"
+          ? "start the stopped members, or see `quorate docs cluster/lost-quorum`"
+          : "it is safe to repeat the command";
+      throw new EnvironmentError(
+        "timeout",
+        `not finished after ${formatDuration(timeoutMs)}: ${reason || "the members do not answer"}; ${advice}`,
+      );
+    } finally {
+      const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
+      if (hasRemoved)
+        await reportCluster({ token, readCluster: read, memory: reportMemory(token.key.token) }).catch(
+          (error: unknown) =>
+            note(`the token lists the change only after the members' next report: ${messageOf(error)}`),
+        );
+    }
+  });
+}
+
+/** @throws RefusedError incomplete, or the errors of `SignedToken`. */
+export async function lastReport(token: Reporter["token"]): Promise<Report> {
+  const { report } = await token.read();
+  if (report !== undefined) return report;
+  throw new RefusedError("incomplete", "the token's cluster has not reported yet; start its founders first");
+}

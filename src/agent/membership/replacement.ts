@@ -1,0 +1,236 @@
+/**
+ * Performs the steps that `decideJoin` chooses. Each step starts from a new survey, so a crash at any point needs no
+ * recovery. Pure: the simulator runs this class with its own cluster and clock.
+ */
+
+import type { Registrant } from "#client/registration/rules.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import {
+  awaitLearner,
+  decideJoin,
+  type JoinDecision,
+  labelOf,
+  type Newcomer,
+  sharesUrl,
+  votersOf,
+} from "../rules/decide-join.ts";
+import type { JoinRecord } from "../rules/join-record.ts";
+import { type Observation, observe } from "../rules/liveness.ts";
+import type { Admission, JoinLock, RunningCluster } from "../rules/survey.ts";
+import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
+
+/** The pause between two surveys. */
+export const POLL_MS = 1000;
+/** A member change is not sent once its survey is older than this. */
+export const SURVEY_VALID_MS = 10_000;
+/** A crashed machine blocks the others for this long. */
+export const LOCK_TTL_SECONDS = 15;
+/** A machine whose last attempt failed leaves the vacancy to the others for this long. */
+const YIELD_MS = 5000;
+
+export type Entry =
+  | ({ readonly type: "added" } & Admission)
+  | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
+
+export class Replacement {
+  readonly #cluster: RunningCluster;
+  readonly #clock: JoinClock;
+  readonly #logger: JoinLogger;
+  #seen: Observation | undefined;
+  #isAddRefused = false;
+  #yieldsUntilMs = 0;
+  /** The learner whose keys have been compared. A hash can outlast the survey, so it is not repeated. */
+  #comparedId: bigint | undefined;
+
+  constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger) {
+    this.#cluster = cluster;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /**
+   * Waits, without a time limit, until this machine has been added or is not needed.
+   * @param readSize Reads the token again under the lock, because a shrink lowers the size before it opens a vacancy.
+   */
+  enter(self: Newcomer, readSize = () => Promise.resolve(self.size)): Promise<Entry> {
+    const wait = waitLog(this.#logger, this.#clock.now);
+    const onFailure = (error: EnvironmentError): void => {
+      if (error.code === "unhealthy") this.#isAddRefused = true;
+      wait(error.message);
+    };
+    return poll(this.#clock, onFailure, async () => {
+      const seen = await this.observe();
+      const decision = this.#decide(self, seen);
+      const { type, reason } = decision;
+      if (type === "full") return { type, reason, members: seen.members };
+      if (type !== "wait")
+        return locked(this.#cluster, async (lock) => {
+          self = { ...self, size: await readSize() };
+          return this.#change(self, lock);
+        });
+      wait(reason, decision.leftMs);
+      return undefined;
+    });
+  }
+
+  /** Runs beside the started member until no step of its join is left. */
+  async finish(self: Registrant): Promise<void> {
+    const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
+    const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
+    await poll(this.#clock, ({ message }) => wait(message), attempt);
+  }
+
+  /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
+  async tryFinish(self: Registrant): Promise<void> {
+    if (unfinished(self, await this.observe()) === undefined) return;
+    await locked(this.#cluster, async (lock) => {
+      const seen = await this.observe();
+      const member = unfinished(self, seen);
+      if (member !== undefined) await this.#promote(member, seen, lock);
+    });
+  }
+
+  async observe(): Promise<Observation> {
+    const previous = this.#seen;
+    // A failed survey restarts the observation, because silence counts only while there is a quorum.
+    this.#seen = undefined;
+    const startMs = this.#clock.now();
+    const survey = await this.#cluster.survey();
+    const isContinued = previous !== undefined && previous.connection === survey.connection;
+    this.#isAddRefused &&= isContinued;
+    this.#seen = observe(isContinued ? previous : undefined, {
+      ...survey,
+      startMs,
+      endMs: this.#clock.now(),
+    });
+    return this.#seen;
+  }
+
+  #decide(self: Newcomer, seen: Observation): JoinDecision {
+    const decision = decideJoin(self, seen, this.#isAddRefused);
+    if (decision.type !== "add" || seen.startMs >= this.#yieldsUntilMs) return decision;
+    return { type: "wait", reason: "this machine's last attempt failed, so other machines may go first" };
+  }
+
+  /** Keeps the lock from a removal to the addition, so that no other machine takes the vacancy. */
+  async #change(self: Newcomer, lock: JoinLock): Promise<Entry | undefined> {
+    for (;;) {
+      const seen = await this.observe();
+      const decision = this.#decide(self, seen);
+      if (decision.type === "add") return this.#add(self, seen, lock);
+      if (decision.type === "wait" || decision.type === "full") return undefined;
+      const { type, member, reason } = decision;
+      if (type === "promote") await this.#promote(member, seen, lock);
+      else {
+        // If a learner's removal fails and the learner returns, it still needs its record.
+        await lock.write(member.isLearner ? seen.record : recordOf("remove", self, seen));
+        await this.#cluster.remove(member.id, this.#validMs(seen));
+        this.#isAddRefused = false;
+        // A machine that fails at every start would otherwise keep the place with ever new learners.
+        if (member.isLearner && sharesUrl(member, self)) this.#yieldsUntilMs = this.#clock.now() + YIELD_MS;
+        this.#logger.info("removed a dead member", { member: labelOf(member), reason });
+      }
+    }
+  }
+
+  async #add(self: Newcomer, seen: Observation, lock: JoinLock): Promise<Entry> {
+    await lock.write(recordOf("add", self, seen));
+    const admission = await this.#cluster.add(self.peerUrls, seen.hasLearners, this.#validMs(seen));
+    // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
+    await lock.write(recordOf("promote", self, seen));
+    this.#logger.info("added this machine to the cluster", {
+      "member-id": formatId(admission.memberId),
+      learner: seen.hasLearners,
+    });
+    return { type: "added", ...admission };
+  }
+
+  /** Also closes the record of a member that already votes. */
+  async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
+    const { record } = seen;
+    if (member.isLearner) {
+      const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
+      if (member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses)))
+        throw new EnvironmentError(
+          "learner_not_ready",
+          `the keys of learner ${labelOf(member)} differ from the voters'; if that lasts, stop it and move its data directory aside`,
+        );
+      this.#comparedId = member.id;
+      await lock.write(record);
+      await this.#cluster.promote(member.id, this.#validMs(seen));
+      this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });
+    }
+    // The size is kept while a voter is missing, because its removal may be on its way.
+    const voters =
+      votersOf(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
+    await lock.write(
+      record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
+    );
+  }
+
+  #validMs({ startMs }: Observation): number {
+    return validMs(startMs, this.#clock);
+  }
+}
+
+/** etcd cannot make a member change depend on a key, so this check of the survey's age comes last before each change. */
+export function validMs(startMs: number, clock: JoinClock): number {
+  const leftMs = startMs + SURVEY_VALID_MS - clock.now();
+  if (leftMs > 0) return leftMs;
+  throw new EnvironmentError(
+    "stale_survey",
+    "this machine was paused or slow, so it checks the members again",
+  );
+}
+
+/** Repeats `attempt` until it returns a value other than undefined. @throws any error except an EnvironmentError. */
+export async function poll<T>(
+  clock: JoinClock,
+  onFailure: (error: EnvironmentError) => void,
+  attempt: () => Promise<T | undefined>,
+): Promise<T> {
+  for (; ; await clock.sleep(POLL_MS)) {
+    try {
+      const result = await attempt();
+      if (result !== undefined) return result;
+    } catch (error) {
+      if (!(error instanceof EnvironmentError)) throw error;
+      onFailure(error);
+    }
+  }
+}
+
+/** Runs `work` under the cluster's lock. @throws EnvironmentError locked if another machine holds it. */
+export async function locked<T>(
+  cluster: Pick<RunningCluster, "tryLock">,
+  work: (lock: JoinLock) => Promise<T>,
+): Promise<T> {
+  const lock = await cluster.tryLock();
+  if (lock === undefined) throw new EnvironmentError("locked", "another machine is changing the members");
+  try {
+    return await work(lock);
+  } finally {
+    await lock.release();
+  }
+}
+
+function recordOf(
+  step: JoinRecord["step"],
+  { name, peerUrls, size }: Newcomer,
+  seen: Observation,
+): JoinRecord {
+  const voters = Math.max(votersOf(seen).length, seen.record?.voters ?? 0);
+  return { step, name, peerUrls, voters: voters > size ? voters : 0 };
+}
+
+/** Finds this machine's member, if the record says that it is still joining. @throws EnvironmentError until it may vote. */
+function unfinished(self: Registrant, seen: Observation): Member | undefined {
+  const { record, members } = seen;
+  if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
+  const member = members.find((each) => sharesUrl(each, self));
+  const next = member?.isLearner ? awaitLearner(member, seen) : undefined;
+  if (next?.type === "wait") throw new EnvironmentError("learner_not_ready", next.reason);
+  return member;
+}

@@ -1,0 +1,105 @@
+/** Collects the evidence for `decideRestart`. Pure: the simulator runs this class with its own cluster and clock. */
+
+import type { Member } from "#etcd/members/member.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import {
+  decideRestart,
+  hasMoved,
+  type RestartDecision,
+  type Returner,
+  refuseCopy,
+  START,
+} from "../rules/decide-restart.ts";
+import { type Observation, observe } from "../rules/liveness.ts";
+import type { JoinLock, RunningCluster } from "../rules/survey.ts";
+import type { JoinClock } from "../support/wait-log.ts";
+import { LOCK_TTL_SECONDS, POLL_MS } from "./replacement.ts";
+
+/** An election can make a survey fail. After failures for this long, the cluster counts as having no quorum. */
+const PATIENCE_MS = 3000;
+/** A member starts without the lock after this long, which outlasts the claim of another one. */
+const CLAIM_MS = 2 * LOCK_TTL_SECONDS * 1000;
+
+export interface RestartPorts {
+  readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
+  /** The members as the first peer of a cluster lists them. It needs no quorum and no login, and so proves nothing. */
+  readonly glance: (clusterId: bigint) => Promise<readonly Member[] | undefined>;
+  /** Whether the member's own metrics are served at its client URLs. */
+  readonly isServing: (member: Member) => Promise<boolean>;
+  readonly clock: JoinClock;
+}
+
+export class Restart {
+  readonly #self: Returner;
+  readonly #ports: RestartPorts;
+
+  constructor(self: Returner, ports: RestartPorts) {
+    this.#self = self;
+    this.#ports = ports;
+  }
+
+  /** @param isDry Takes no lock. @throws the errors of RunningCluster, if it denies access or fails after a survey. */
+  async decide(isDry = false): Promise<RestartDecision> {
+    const [self, { glance, isServing }] = [this.#self, this.#ports];
+    const { data } = self;
+    if (data.type === "damaged") return decideRestart(self, await this.#observe());
+    const members = await glance(data.clusterId);
+    if (data.clusterId !== self.clusterId) {
+      // A running cluster may need this member, whatever the join URL says.
+      if (members !== undefined || (await glance(self.clusterId)) === undefined) return START;
+      return decideRestart(self, await this.#observe());
+    }
+    const own = members?.find(({ id }) => id === data.nodeId);
+    if (members === undefined || (own !== undefined && !hasMoved(own, self))) return START;
+    if (own !== undefined && (await isServing(own))) return refuseCopy(own);
+    const first = await this.#observe();
+    if (first === undefined) return decideRestart(self, first);
+    if (!first.members.some(({ id }) => id === data.nodeId))
+      return decideRestart({ ...self, hasLeft: await this.#ports.cluster.hasLeft(data.nodeId) }, first);
+    return this.#takeOver(isDry ? undefined : await this.#claim());
+  }
+
+  /** The lock is left to expire, so that a second copy of the disk hears this one before it decides. */
+  async #takeOver(lock: JoinLock | undefined): Promise<RestartDecision> {
+    const before = await this.#observe();
+    await this.#ports.clock.sleep(POLL_MS);
+    const decision = decideRestart(this.#self, (await this.#observe(before)) ?? before);
+    if (decision.type !== "start") await lock?.release();
+    return decision;
+  }
+
+  async #claim(): Promise<JoinLock | undefined> {
+    const { clock, cluster } = this.#ports;
+    for (const untilMs = clock.now() + CLAIM_MS; clock.now() < untilMs; await clock.sleep(POLL_MS)) {
+      const lock = await cluster.tryLock().catch(expected);
+      if (lock !== undefined) return lock || undefined;
+    }
+    return undefined;
+  }
+
+  async #observe(previous?: Observation): Promise<Observation | undefined> {
+    const { clock, cluster } = this.#ports;
+    const { data } = this.#self;
+    for (const untilMs = clock.now() + PATIENCE_MS; ; await clock.sleep(POLL_MS)) {
+      const startMs = clock.now();
+      const survey = await cluster.survey().catch(expected);
+      if (survey !== false) {
+        // Another member may have been given the old address, so an answer from there is no sign of a copy. Metrics are,
+        // because they name their member. They may be the only sign if the original leads and nobody else serves counters.
+        const answering = new Set(
+          [...survey.answering].filter(
+            (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
+          ),
+        );
+        return observe(previous, { ...survey, answering, startMs, endMs: clock.now() });
+      }
+      if (clock.now() >= untilMs) return undefined;
+    }
+  }
+}
+
+/** A cluster that is unavailable gives no evidence. */
+function expected(error: unknown): false {
+  if (error instanceof EnvironmentError) return false;
+  throw error;
+}

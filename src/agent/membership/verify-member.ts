@@ -1,0 +1,157 @@
+/** Finds the one member that gets a joining machine's password and changes (docs/internals/replacement.md, "Trust"). */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "#etcd/members/member.ts";
+import { messageOf } from "#lib/errors.ts";
+import { unavailable } from "#wire/etcd/etcd-error.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { ClusterAccess } from "../member/cluster-access.ts";
+import type { PeerProbe } from "../member/peer-probe.ts";
+import { labelOf, votersOf } from "../rules/decide-join.ts";
+
+/** Further URLs in a list are not contacted. */
+const URLS_MAX = 64;
+/** Together, these polls cover several heartbeats. */
+const HEARING = { polls: 10, pauseMs: 200 };
+
+export interface Search {
+  readonly clusterId: bigint;
+  /** From signed reports, or from a member that was verified earlier. */
+  readonly peerUrls: readonly string[];
+  /** The leader that such a member named. It counts if no metrics name one. */
+  readonly leaderId: bigint | undefined;
+  /** A member that was verified but could not serve a survey. It is tried last. */
+  readonly failedId: bigint | undefined;
+  readonly access: ClusterAccess;
+  readonly probe: PeerProbe;
+}
+
+/** By peer URL: the members that it lists, or why it does not count. */
+type Views = Map<string, readonly Member[] | string>;
+
+/** Prefers the leader. Sends no password. @throws EtcdError */
+export async function verifyMember(search: Search): Promise<MemberConnection> {
+  const { clusterId, access } = search;
+  const views: Views = new Map();
+  // Only known addresses vote first, or an impostor could outvote them with members of its own.
+  const members = await agreedMembers(search, search.peerUrls, views);
+  const current = await agreedMembers(search, peerUrlsOf(members), views);
+  const agreeing = current.filter(({ peerUrls }) => peerUrls.some((url) => isSame(views.get(url), current)));
+  const failures: string[] = [];
+  for (const { id: memberId, clientUrls } of await candidatesAmong(agreeing, search)) {
+    for (const url of clientUrls.slice(0, URLS_MAX)) {
+      if (!access.allowsClient(url)) {
+        failures.push(`${url} has no TLS for the password`);
+        continue;
+      }
+      const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
+      try {
+        await connection.prove();
+        return connection;
+      } catch (error) {
+        connection.close();
+        failures.push(`${url}: ${messageOf(error)}`);
+      }
+    }
+  }
+  // After a restart without a quorum, etcd does not even say that it has no leader.
+  const [answering, voters] = [votersOf({ members: agreeing }).length, votersOf({ members: current }).length];
+  if (answering <= voters / 2)
+    failures.unshift(`only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`);
+  return fail(failures.join("; ") || "no voting member that answers has published its client URLs");
+}
+
+/** @returns the list that more than half of the answering members have. */
+async function agreedMembers(
+  { clusterId, probe }: Search,
+  peerUrls: readonly string[],
+  views: Views,
+): Promise<readonly Member[]> {
+  const urls = [...new Set(peerUrls)].slice(0, URLS_MAX);
+  const ask = async (url: string): Promise<readonly Member[] | string> => {
+    const view = await probe.members(url);
+    if (typeof view === "string") return view;
+    if (view.clusterId === clusterId) return view.members;
+    return `${url} belongs to cluster ${formatId(view.clusterId)}, not to the token's cluster ${formatId(clusterId)}`;
+  };
+  await Promise.all(urls.map(async (url) => views.set(url, views.get(url) ?? (await ask(url)))));
+  const answers = urls.flatMap((url) => {
+    const list = views.get(url);
+    return typeof list === "object" ? [{ url, list }] : [];
+  });
+  if (answers.length === 0) fail(urls.map((url) => views.get(url) as string).join("; "));
+  // A member with several peer URLs has one vote.
+  const known = answers.flatMap(({ list }) => list);
+  const areTwins = (...both: string[]): boolean =>
+    known.some((member) => both.every((url) => member.peerUrls.includes(url)));
+  const votes = answers.filter(
+    ({ url, list }, at) =>
+      !answers.slice(0, at).some((each) => isSame(each.list, list) && areTwins(each.url, url)),
+  );
+  const winner = votes.find(
+    ({ list }) => votes.filter((each) => isSame(each.list, list)).length > votes.length / 2,
+  );
+  return (
+    winner?.list ??
+    fail(
+      `${votes.map(({ url }) => url).join(" and ")} disagree about the members; if that lasts, stop the one that is no longer a member`,
+    )
+  );
+}
+
+/**
+ * An impostor can copy the list and claim to lead. So if other members count their traffic, one of them must hear from
+ * a candidate. @returns the voters to try, in order.
+ */
+async function candidatesAmong(members: readonly Member[], search: Search): Promise<readonly Member[]> {
+  const first = await search.probe.traffic(members);
+  const rank = ({ id }: Member): number =>
+    id === search.failedId ? -1 : first.get(id)?.isLeader ? 2 : Number(id === search.leaderId);
+  const voters = votersOf({ members }).toSorted((a, b) => rank(b) - rank(a));
+  for (let poll = 0, now = first; ; poll++) {
+    const heard = voters.filter(({ id }) => {
+      const witnesses = [...first].filter(([witness]) => witness !== id);
+      const counted = witnesses.map(([witness, { receivedBytes }]) => [
+        now.get(witness)?.receivedBytes,
+        receivedBytes,
+      ]);
+      return (
+        counted.length === 0 ||
+        counted.some(([after, before]) => (after?.get(id) ?? 0) > (before?.get(id) ?? 0))
+      );
+    });
+    const isOver = poll === HEARING.polls;
+    if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
+    // Followers hear only from the leader, so they cannot vouch for each other.
+    if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
+      fail(`the leader's /metrics are unavailable to vouch for ${voters.map(labelOf).join(" or ")}`);
+    if (isOver) fail(`no other member hears from ${voters.map(labelOf).join(" or ")}`);
+    await sleep(HEARING.pauseMs);
+    now = await search.probe.traffic(members);
+  }
+}
+
+/** Whether a peer's answer is this list of members, in any order. */
+export function isSame(view: readonly Member[] | string | undefined, members: readonly Member[]): boolean {
+  return typeof view === "object" && fingerprint(view) === fingerprint(members);
+}
+
+function fingerprint(members: readonly Member[]): string {
+  const each = members.map(({ id, peerUrls, clientUrls }) => [
+    `${id}`,
+    peerUrls.toSorted(),
+    clientUrls.toSorted(),
+  ]);
+  return each
+    .map((fields) => JSON.stringify(fields))
+    .toSorted()
+    .join();
+}
+
+export function peerUrlsOf(members: readonly Pick<Member, "peerUrls">[]): readonly string[] {
+  return members.flatMap(({ peerUrls }) => peerUrls);
+}
+
+function fail(message: string): never {
+  throw unavailable(message);
+}

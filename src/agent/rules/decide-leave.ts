@@ -1,0 +1,70 @@
+/** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
+import type { Member } from "#etcd/members/member.ts";
+import { labelOf, sharesUrl, votersOf } from "./decide-join.ts";
+import type { JoinRecord } from "./join-record.ts";
+
+/** A cluster, as its leader describes it after a linearizable read. */
+export interface Roster {
+  readonly members: readonly Member[];
+  readonly record: JoinRecord | undefined;
+  /** Names an alarm that blocks writes, and the way out. */
+  readonly alarm?: string | undefined;
+  readonly leaderId: bigint;
+  /** The members that answered this machine. A voter must also have a leader. */
+  readonly healthy: ReadonlySet<bigint>;
+}
+
+/** Removes one member, or as many as exceed a size. */
+export type Goal = { readonly id: bigint } | { readonly size: number };
+
+export type LeaveDecision =
+  | { readonly type: "done" }
+  | { readonly type: "wait" | "refuse"; readonly reason: string }
+  | { readonly type: "remove" | "elect"; readonly member: Member };
+
+/** @param isUrgent Skips the steps that only avoid a disturbance, because the machine is about to stop. */
+export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveDecision {
+  const member = "id" in goal ? seen.members.find(({ id }) => id === goal.id) : surplusOf(goal.size, seen);
+  if (member === undefined) return { type: "done" };
+  if (seen.alarm !== undefined) return { type: "refuse", reason: seen.alarm };
+  if (member.isLearner) return { type: "remove", member };
+  const learner = joiningLearner(seen);
+  if (learner !== undefined && !isUrgent)
+    return { type: "wait", reason: `learner ${labelOf(learner)} is joining` };
+
+  const others = votersOf(seen).filter(({ id }) => id !== member.id);
+  const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(byName);
+  const [successor] = healthy;
+  if (successor === undefined || healthy.length <= others.length / 2)
+    return { type: "refuse", reason: whyNeeded(member, others, healthy) };
+  // A paused machine may still deliver the promotion of a learner that has died since, and that would raise the quorum.
+  const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
+  if (isLearnerLost && healthy.length <= (others.length + 1) / 2) return { type: "remove", member: learner };
+  if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
+  return { type: "remove", member };
+}
+
+/** A joining machine goes first, then an unhealthy member, and then the last name, as in a StatefulSet. */
+function surplusOf(size: number, seen: Roster): Member | undefined {
+  const [voters, learner] = [votersOf(seen), joiningLearner(seen)];
+  if (voters.length >= size && learner !== undefined) return learner;
+  if (voters.length <= size) return undefined;
+  const sorted = voters.toSorted(byName);
+  return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
+}
+
+/** Any other learner belongs to an operator, and is never promoted by quorate. */
+function joiningLearner({ members, record }: Roster): Member | undefined {
+  return members.find((member) => member.isLearner && record !== undefined && sharesUrl(member, record));
+}
+
+function whyNeeded(member: Member, others: readonly Member[], healthy: readonly Member[]): string {
+  if (others.length === 0) return `${labelOf(member)} is the only voting member; add another one first`;
+  const down = others.filter((other) => !healthy.includes(other));
+  return (
+    `without ${labelOf(member)}, only ${healthy.length} of ${others.length} voting members would be healthy, which is no quorum; ` +
+    `first start or remove ${down.map(labelOf).join(" and ")}`
+  );
+}
+
+const byName = (a: Member, b: Member): number => a.name.localeCompare(b.name, "en", { numeric: true });

@@ -1,0 +1,32 @@
+/** Decides whether a running member changes the peer URLs that its cluster has for it. Pure. */
+import type { Member } from "#etcd/members/member.ts";
+import { labelOf, sharesUrl } from "./decide-join.ts";
+import { hasMoved } from "./decide-restart.ts";
+
+export type MoveDecision =
+  | { readonly type: "stay" }
+  | { readonly type: "update"; readonly from: readonly string[] }
+  | { readonly type: "wait" | "refuse"; readonly reason: string };
+
+const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
+
+/** etcd ignores the flag after its first start, so it may be stale or unset. @param self Its URLs reach this member. */
+export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: readonly Member[]): MoveDecision {
+  const own = members.find(({ id }) => id === self.id);
+  if (own === undefined || own.isLearner || !hasMoved(own, self)) return { type: "stay" };
+  const [from, to] = [own.peerUrls, self.peerUrls];
+  const differs = `the cluster knows this member at ${from.join(",")}, but --initial-advertise-peer-urls is ${to.join(",")}`;
+  const gains = (pattern: RegExp): boolean =>
+    to.some((url) => pattern.test(url)) && !from.some((url) => pattern.test(url));
+  if (gains(LOCAL) || gains(/^http:/))
+    return {
+      type: "refuse",
+      reason: `${differs}, which is local or has no TLS; correct the flag, or run \`etcdctl member update\``,
+    };
+  const holder = members.find((member) => member !== own && sharesUrl(member, self));
+  if (holder === undefined) return { type: "update", from };
+  return {
+    type: "wait",
+    reason: `${differs}, which member ${labelOf(holder)} still has; if that lasts, give it any other URL with \`etcdctl member update\``,
+  };
+}

@@ -1,0 +1,47 @@
+/** Makes a signed token follow a cluster that already runs. */
+
+import { type ClusterView, nextReport, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
+import type { TokenSettings } from "#wire/signed/messages.ts";
+import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
+
+export interface Adoption extends Omit<TokenSettings, "size"> {
+  /** Raises the generation, which silences the reporters of any other cluster. */
+  readonly supersedes: boolean;
+}
+
+/**
+ * Sends one report, which creates the token if it is unknown or deleted. Such a token never lets machines found a cluster.
+ * @throws RefusedError other_cluster, or the errors of the reporter's parts.
+ */
+export function adoptCluster(
+  { token, readCluster }: Omit<Reporter, "memory">,
+  { supersedes, ...given }: Adoption,
+): Promise<ReportContent> {
+  return repeatIfStale(async () => {
+    const state = await readIfKnown(token).catch((error: unknown) => {
+      if (hasCode(error, "token_retired")) return "deleted" as const;
+      throw error;
+    });
+    token.checkClock();
+    const cluster = await readCluster();
+    const { report, descriptor } = typeof state === "object" ? state : {};
+    if (report !== undefined && report.clusterId !== cluster.clusterId && !supersedes)
+      throw new RefusedError(
+        "other_cluster",
+        `the token follows ${describe(report)}, but the endpoints belong to ${describe(cluster)}; ` +
+          "check --endpoints, or add --yes if this cluster replaces the other, as after a restore",
+      );
+    const settings = { ...given, size: votersIn(cluster) };
+    const time = Date.now();
+    if (state === "deleted") await token.post({ purpose: "descriptor", ...settings, time, foundUntil: 0 });
+    const next = nextReport(cluster, undefined, report, descriptor ?? settings);
+    const content = supersedes ? { ...next, generation: next.generation + 1, sequence: 1 } : next;
+    await token.post({ ...content, time });
+    return content;
+  });
+}
+
+function describe({ clusterId, members }: Pick<ClusterView, "clusterId" | "members">): string {
+  return `cluster ${clusterId} (${members.map(({ name, id }) => name || id).join(", ")})`;
+}

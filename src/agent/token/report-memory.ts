@@ -1,0 +1,64 @@
+/** Keeps a token's newest report on a member's disk, so that the service cannot take the member back to an older one. */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { trustedReport } from "#client/signed/next-report.ts";
+import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { Report } from "#wire/signed/messages.ts";
+
+export interface ReportMemory {
+  readonly report: Verified<Report> | undefined;
+  /** Whether the token was last seen deleted. The service forgets a deletion in time, and must not get the token back then. */
+  readonly isDeleted: boolean;
+  /** Keeps what the service has shown, unless the kept report is newer. */
+  keep(shown: Verified<Report> | "deleted" | undefined): void;
+}
+
+/** The file's name in the member's data directory. */
+export const REPORT_FILE = "quorate-report.json";
+
+/**
+ * Ignores a file that is damaged or belongs to another token.
+ * @param directory The member's data directory. Without one, nothing is stored.
+ * @returns a memory whose `keep` throws EnvironmentError disk_error, but still keeps the report while the process lives.
+ */
+export function reportMemory(token: string, directory?: string): ReportMemory {
+  const file = directory === undefined ? undefined : join(directory, REPORT_FILE);
+  let kept = (file === undefined ? undefined : load(token, file)) ?? { report: undefined, isDeleted: false };
+  return {
+    get report() {
+      return kept.report;
+    },
+    get isDeleted() {
+      return kept.isDeleted;
+    },
+    keep(shown) {
+      const isDeleted = shown === "deleted";
+      const report = isDeleted ? kept.report : trustedReport(kept.report, shown);
+      if (report === kept.report && isDeleted === kept.isDeleted) return;
+      kept = { report, isDeleted };
+      if (file !== undefined && report !== undefined) save(file, { ...report.envelope, isDeleted });
+    },
+  };
+}
+
+function load(token: string, file: string): Omit<ReportMemory, "keep"> | undefined {
+  try {
+    const json = parseJsonObject(readFileSync(file, "utf8"));
+    return { report: verifyAs("report", token, json), isDeleted: json?.["isDeleted"] === true };
+  } catch {
+    return undefined;
+  }
+}
+
+function save(file: string, content: object): void {
+  try {
+    writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
+    renameSync(`${file}.tmp`, file);
+  } catch (cause) {
+    throw new EnvironmentError("disk_error", `cannot keep the token's report: ${messageOf(cause)}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,96 @@
+/** Keeps a signed token up to date for as long as a member runs. */
+
+import type { ClusterView } from "#client/signed/next-report.ts";
+import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { sameMembers } from "#wire/signed/messages.ts";
+import { type Reporter, reportCluster } from "../token/report-cluster.ts";
+
+/** How often the local member is asked for the member list. */
+const LOOK_MS = 2000;
+/** How often the token is read while nothing changes. */
+const CHECK_MS = 20_000;
+/** How long a follower leaves a report to the leader, which may run without a reporter. Also the delay of a retry. */
+const GRACE_MS = 6000;
+/** How long a follower leaves a regular report to the leader, which first has to read the token. */
+const DUE_GRACE_MS = 2 * CHECK_MS;
+/** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
+const PAUSE_MS_MAX = 300_000;
+/** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
+const PATIENCE_MS = 10_000;
+
+/** Runs until `sleep` rejects. It counts time only in sleeps, so a faster `sleep` shortens every interval. */
+export async function keepReporting(
+  reporter: Reporter,
+  sleep: (ms: number) => Promise<void>,
+  logger: Logger,
+): Promise<never> {
+  const failures = new FailureLog(logger);
+  const { memory, watch } = reporter;
+  const readCluster = (): Promise<ClusterView> =>
+    reporter.readCluster().catch(async (error: unknown) => {
+      const view =
+        hasCode(error, "cluster_unavailable") && memory.report && (await watch?.outage(memory.report));
+      if (!view) throw error;
+      return view;
+    });
+  let seen: ClusterView | undefined;
+  let [checkAt, pausedUntil, isOverdue, hadNews] = [0, 0, false, false];
+  for (let now = 0; ; now += LOOK_MS) {
+    try {
+      watch?.advance(now);
+      const view = await readCluster();
+      const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
+      seen = view;
+      if (memory.report !== undefined) await watch?.observe(view, memory.report);
+      const hasNews = memory.report !== undefined && watch?.hasNews(memory.report) === true;
+      const isFresh = hasChanged || (hasNews && !hadNews);
+      hadNews = hasNews;
+      if (now >= pausedUntil && (isFresh || now >= checkAt)) {
+        checkAt = now + CHECK_MS;
+        const outcome = await reportCluster(
+          { ...reporter, readCluster },
+          view.isLeader || (isOverdue && !isFresh),
+        );
+        if (outcome === "sent") logger.info("reported the members to the discovery service");
+        if (outcome === "sent" && hasNews) watch?.spend();
+        isOverdue = outcome === "needed" || outcome === "due";
+        hadNews &&= isOverdue;
+        if (isOverdue) checkAt = now + (outcome === "due" ? DUE_GRACE_MS : GRACE_MS);
+        else if (!view.isOutage) failures.end();
+      }
+    } catch (error) {
+      if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+      if (error instanceof EnvironmentError) checkAt = Math.min(checkAt, now + GRACE_MS);
+      if (error.code === "service_unavailable")
+        pausedUntil = now + Math.min(reporter.token.retryAfterMs ?? 0, PAUSE_MS_MAX);
+      if (error.code !== "learner_not_ready") failures.add(error, now);
+    }
+    await sleep(LOOK_MS);
+  }
+}
+
+/** Logs each kind of failure once, until reports work again. */
+class FailureLog {
+  readonly #logger: Logger;
+  readonly #logged = new Set<string>();
+  #since: number | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  add(error: RefusedError | EnvironmentError, now: number): void {
+    this.#since ??= now;
+    const mayPass = error instanceof EnvironmentError && error.code !== "disk_error";
+    if (this.#logged.has(error.code) || (mayPass && now - this.#since < PATIENCE_MS)) return;
+    this.#logged.add(error.code);
+    this.#logger.warn("cannot report the members to the discovery service", { error });
+  }
+
+  end(): void {
+    if (this.#logged.size > 0) this.#logger.info("the discovery service lists the current members");
+    this.#logged.clear();
+    this.#since = undefined;
+  }
+}

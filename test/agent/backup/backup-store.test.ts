@@ -1,0 +1,139 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { type BackupInfo, NO_CLUSTER } from "#agent/backup/backup-info.ts";
+import { BackupStore } from "#agent/backup/backup-store.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { MemoryDestination } from "./memory-destination.ts";
+
+const FORMAT = encryptedFormat(new TokenKey("1".repeat(64)));
+const info = (revision: number, generation = 1, time = 1e12): BackupInfo => ({
+  clusterId: "c1",
+  generation,
+  revision,
+  time,
+});
+
+function open(format = FORMAT, destination = new MemoryDestination()) {
+  const store = new BackupStore(destination, format);
+  const save = (about: BackupInfo, keep = 10): Promise<string> =>
+    store.save(about, [Buffer.from(`secret data ${about.revision}`)], keep);
+  const revisions = async (): Promise<number[]> => (await store.list()).map(({ revision }) => revision);
+  return { destination, files: destination.files, store, save, revisions };
+}
+
+test("backups are ordered by generation, then by revision, and only then by the clock", async () => {
+  const { store, save } = open();
+  const newestFirst = [info(5, 10), info(100, 9, 1), info(99, 9, 2e12), info(99, 9, 1e12)];
+  for (const about of newestFirst.toReversed()) await save(about);
+  expect(await store.list()).toMatchObject(newestFirst);
+});
+
+test("retention keeps the newest backups, and touches neither another token's nor forged ones", async () => {
+  const { destination, files, save, revisions } = open();
+  const other = open(encryptedFormat(new TokenKey()), destination);
+  await other.save(info(1));
+  files.set((await save(info(2))).replace("-r2-", "-r9-"), Buffer.alloc(0));
+  for (const revision of [3, 4, 5]) await save(info(revision), 2);
+  expect([await revisions(), await other.revisions(), files.size]).toEqual([[5, 4], [1], 4]);
+  expect([...files.values()].join()).not.toContain("secret data");
+});
+
+test("retention keeps the new backup even if this machine's clock makes it the oldest", async () => {
+  const { files, save } = open();
+  await save(info(1, 1, 6));
+  const newest = await save(info(1));
+  const name = await save(info(1, 1, 5), 2);
+  expect([...files.keys()]).toEqual([newest, name]);
+});
+
+test.for([
+  ["an encrypted", FORMAT],
+  ["a plain", PLAIN_FORMAT],
+] as const)("%s backup that reads back changed is removed, and no older one", async ([, format]) => {
+  const { destination, files, save } = open(format);
+  const older = [await save(info(1, 1, 1000)), await save(info(2, 1, 2000))];
+  const put = destination.put.bind(destination);
+  destination.put = (name, content) => put(name, content).then(() => void files.get(name)?.fill(1, 3, 9));
+  await expect(save(info(3), 1)).rejects.toThrow("cannot read the new backup back: memory");
+  expect([...files.keys()]).toEqual(older);
+});
+
+test("a destination's error reaches a terminal without its escape sequences", async () => {
+  const { destination, save } = open();
+  destination.put = () => Promise.reject(new Error("\u001b[2Jdenied"));
+  await expect(save(info(1))).rejects.toThrow("cannot store a backup: memory: \\u001b[2Jdenied");
+});
+
+test("fetching skips a truncated backup, and an old backup under a newer name", async () => {
+  const { files, store, save } = open();
+  const [first, second, third] = [await save(info(1)), await save(info(2)), await save(info(3))];
+  files.set(third, files.get(third)?.subarray(0, -1) ?? Buffer.of());
+  files.set(second, files.get(first) ?? Buffer.of());
+  const [file, problems] = [join(temporaryFolder(), "snapshot.db"), [] as string[]];
+  expect(await store.fetch(await store.list(), file, (text) => problems.push(text))).toMatchObject(info(1));
+  expect(readFileSync(file, "utf8")).toBe("secret data 1");
+  expect(problems).toEqual(
+    [third, second].map((name) => expect.stringContaining(`${name} is damaged`) as string),
+  );
+});
+
+test("fetching leaves no file if the destination fails, or has no intact backup", async () => {
+  const { files, store, save } = open();
+  const [first, second] = [await save(info(1)), await save(info(2))];
+  const [listed, folder] = [await store.list(), temporaryFolder()];
+  const fetch = (): Promise<unknown> => store.fetch(listed, join(folder, "snapshot.db"), () => undefined);
+  files.delete(second);
+  await expect(fetch()).rejects.toMatchObject({ code: "backup_failed" });
+  for (const name of [first, second]) files.set(name, Buffer.alloc(100));
+  await expect(fetch()).rejects.toMatchObject({ code: "backup_missing" });
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("the registry's plain backups have the names that earlier releases gave them", () => {
+  const about = { ...NO_CLUSTER, time: Date.UTC(2026, 0, 2, 3, 4, 5) };
+  expect(PLAIN_FORMAT.parse("discovery-20260102T030405Z.db")).toEqual(about);
+  expect(PLAIN_FORMAT.parse("discovery-20260102T030405Z.db.part")).toBeUndefined();
+});
+
+test("a backup in the first version of the format stays readable", async () => {
+  const { files, store } = open();
+  files.set(
+    "cluster-a953bbbc66d4-20010909T014640.000Z-g1-r7-c1-32e37d0a2079f6a53a57266d0322ac61.backup",
+    Buffer.from("KL5dCuqEi7a0ilM9tt0GytgzQo8bRMzh3oX3Z0jNDRpuOlD6gbLkdnezCnW2DIOP2aiFMLqCUrok1twB", "base64"),
+  );
+  const file = join(temporaryFolder(), "snapshot.db");
+  expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject(info(7));
+  expect(readFileSync(file, "utf8")).toBe("data");
+});
+
+test("an encrypted backup of the registry has a name without a cluster, and with only the start of the token", () => {
+  const key = new TokenKey();
+  const format = encryptedFormat(key, "discovery");
+  const about = { ...NO_CLUSTER, time: 1e12 };
+  const name = format.nameOf(about);
+  expect(name).toMatch(
+    new RegExp(`^discovery-${key.token.slice(0, 12)}-20010909T014640.000Z-\\w{32}.backup$`),
+  );
+  expect(format.parse(name)).toEqual(about);
+});
+
+test("a stranger's file without a valid time in its name does not break the listing", async () => {
+  const { files, save, revisions } = open();
+  await save(info(1));
+  for (const rest of ["notes", "20269999T999999Z"]) files.set(FORMAT.prefix + rest, Buffer.of());
+  expect(await revisions()).toEqual([1]);
+});
+
+test("a listing of more than 100,000 files fails, and is not read to its end", async () => {
+  const destination = new MemoryDestination();
+  const { store } = open({ ...FORMAT, parse: () => undefined }, destination);
+  let listed = 0;
+  destination.list = async function* () {
+    while (++listed < 200_000) yield await Promise.resolve({ name: "x", bytes: 0 });
+  };
+  await expect(store.list()).rejects.toMatchObject({ code: "backup_failed" });
+  expect(listed).toBe(100_001);
+});

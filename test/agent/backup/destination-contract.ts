@@ -1,0 +1,32 @@
+/** The behaviour that every destination shares. */
+import { randomBytes } from "node:crypto";
+import { expect } from "vitest";
+import type { Destination } from "#agent/backup/destination.ts";
+import { bytesOf } from "./memory-destination.ts";
+
+/** @param destination An empty one. @param bytes The size of the file to try. */
+export async function checkDestination(destination: Destination, bytes: number): Promise<void> {
+  const list = async (): Promise<unknown[]> => {
+    const files = [];
+    for await (const file of destination.list("cluster-")) files.push(file);
+    return files;
+  };
+  const content = randomBytes(bytes);
+  expect(await list()).toEqual([]);
+
+  await destination.put("cluster-a", [content.subarray(0, 7), content.subarray(7)]);
+  await destination.put("other", [content.subarray(0, 1)]);
+  async function* failing(): AsyncGenerator<Uint8Array> {
+    yield content;
+    expect(await list()).toHaveLength(1);
+    throw new Error("the source failed");
+  }
+  for (const name of ["cluster-a", "cluster-b"])
+    await expect(destination.put(name, failing())).rejects.toThrow("the source failed");
+  expect(await list()).toEqual([{ name: "cluster-a", bytes }]);
+  expect((await bytesOf(destination.get("cluster-a"))).equals(content)).toBe(true);
+
+  for (const name of ["cluster-a", "cluster-a", "other"]) await destination.remove(name);
+  expect(await list()).toEqual([]);
+  await expect(bytesOf(destination.get("cluster-a"))).rejects.toThrow(/ENOENT|not exist/);
+}

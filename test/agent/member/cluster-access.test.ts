@@ -1,0 +1,44 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { rootCertificates } from "node:tls";
+import { expect, test } from "vitest";
+import { type ClusterAccess, clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+const HTTPS = "--initial-advertise-peer-urls=https://10.0.0.1:2380";
+
+function access(environment: Record<string, string>, ...flags: string[]): ClusterAccess {
+  return clusterAccess(nodeConfig(...flags), credentialsIn({ ETCDCTL_USER: "root:se:cret", ...environment }));
+}
+
+test.for<[string, Record<string, string>, string[]]>([
+  ["plain HTTP", {}, []],
+  ["only the system's CAs", {}, [HTTPS]],
+  ["self-signed peers", {}, [HTTPS, "--peer-auto-tls", "--peer-trusted-ca-file=ca"]],
+])("a password is refused with %s", ([, environment, flags]) => {
+  expect(() => access(environment, ...flags)).toThrow(
+    /^the password of "root" would go to any machine(?!.*cret)/,
+  );
+});
+
+test("a password is sent only over HTTPS that is verified against the given CA", () => {
+  const ca = join(temporaryFolder(), "ca.pem");
+  writeFileSync(ca, rootCertificates[0] ?? "");
+  expect(["http://a:1", "https://a:1"].filter(access({ ETCDCTL_CACERT: ca }).allowsClient)).toEqual([
+    "https://a:1",
+  ]);
+  expect(() => access({ ETCDCTL_CACERT: ca, ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true" })).toThrow(
+    "would go to any machine",
+  );
+});
+
+test("ETCDCTL_INSECURE_TRANSPORT allows a password over plain HTTP", () => {
+  const { user, allowsClient } = access({ ETCDCTL_INSECURE_TRANSPORT: "true" });
+  expect(user).toEqual({ name: "root", password: "se:cret" });
+  expect(allowsClient("http://10.0.0.2:2379")).toBe(true);
+});
+
+test("a user without a password is rejected, because a service cannot prompt", () => {
+  expect(() => access({ ETCDCTL_USER: "root" })).toThrow("set ETCDCTL_PASSWORD");
+});

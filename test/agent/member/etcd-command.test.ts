@@ -1,0 +1,123 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as fc from "fast-check";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { EtcdCommand } from "#agent/member/etcd-command.ts";
+import { JOIN_FLAGS, joiningConfig } from "#agent/member/join-flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+const TOKEN_URL = "http://service/token";
+const STATE = { "initial-cluster-state": "existing" };
+
+const command = (line: string, environment = {}, discovery = TOKEN_URL): EtcdCommand =>
+  new EtcdCommand({ argv: line.split(" "), environment }, discovery);
+
+test("join reads etcd's settings from flags and variables, skipping unknown flags", () => {
+  const { config } = command("etcd --new-switch -name a --max-learners 2 --v2-deprecation=new", {
+    ETCD_DATA_DIR: "/d",
+  });
+  expect(config).toMatchObject({ name: "a", dataDir: "/d", discovery: TOKEN_URL });
+});
+
+test("etcd gets no discovery settings, and no flag that shadows a variable", () => {
+  const etcd = command(
+    "etcd --discovery-fallback proxy --initial-cluster-state new --name a",
+    { ETCD_DISCOVERY: TOKEN_URL, HOME: "/" },
+    "",
+  );
+  expect([etcd.config.discovery, etcd.wantsProxy]).toEqual([TOKEN_URL, true]);
+  expect(etcd.withSettings(STATE, "")).toEqual({
+    argv: ["etcd", "--name", "a"],
+    environment: { HOME: "/", ETCD_INITIAL_CLUSTER_STATE: "existing" },
+  });
+  expect(etcd.forRestart("").environment).toEqual({ HOME: "/" });
+});
+
+test("join prefers etcd's configuration file to flags, and changes only a copy of it", () => {
+  const folder = temporaryFolder();
+  const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "etcd-settings.yaml")];
+  const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
+  writeFileSync(file, `${kept}Initial-Cluster-State: new\ndiscovery: http://old/token\n`);
+  const etcd = command("etcd --name a", { ETCD_CONFIG_FILE: file });
+  expect(etcd.config).toMatchObject({ name: "no", discovery: TOKEN_URL });
+  expect(etcd.withSettings(STATE, folder)).toEqual({
+    argv: ["etcd", "--name", "a", `--config-file=${copy}`],
+    environment: {},
+  });
+  expect(readFileSync(copy, "utf8")).toBe(`${kept}initial-cluster-state: existing\n`);
+});
+
+test.for([
+  ["--initial-cluster a=http://a:1", "multiple discovery or bootstrap flags"],
+  ["--version", "would not start with --version"],
+  ["--config-file /missing", "no such file"],
+])("join rejects the etcd flags %s", ([flags, message]) => {
+  expect(() => command(`etcd ${flags}`)).toThrow(message);
+});
+
+test("join passes unknown arguments to etcd unchanged", () => {
+  const word = fc
+    .tuple(fc.constantFrom("x", "-x", "--x", "--x=", "---"), fc.string())
+    .map((parts) => parts.join(""));
+  fc.assert(
+    fc.property(fc.array(word), (argv) => {
+      expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart("").argv).toEqual(argv);
+    }),
+  );
+});
+
+test("with a join URL, join ignores how an adopted cluster began", () => {
+  const url = `http://service/${"a".repeat(48)}`;
+  const etcd = command("etcd --initial-cluster a=http://a:1", { ETCD_DISCOVERY_SRV: "old" }, `${url}#secret`);
+  expect(etcd.config).toMatchObject({ discovery: url, discoverySecret: "secret", discoverySrv: "" });
+});
+
+test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {
+  const folder = temporaryFolder();
+  vi.stubEnv("TMPDIR", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const file = join(folder, "etcd.yaml");
+  writeFileSync(file, `name: a\ndiscovery: http://service/${"a".repeat(48)}#secret\n`);
+  const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").forRestart(
+    join(folder, "missing"),
+  ).argv;
+  expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
+});
+
+test("join also reads a node's variables for the flags that they share", () => {
+  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
+  const { config } = command(
+    "etcd",
+    { ETCD_JOIN_ONLY: "true", ETCD_BACKUP_TO: "/b", ETCD_REPLACE_AFTER: "7s" },
+    values.discovery,
+  );
+  expect(joiningConfig(values, config, {})).toMatchObject({
+    joinOnly: true,
+    backupTo: "/b",
+    replaceAfterMs: 7000,
+  });
+});
+
+test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
+  const [folder, signed] = [temporaryFolder(), `http://service/${"a".repeat(48)}`];
+  const [forced, file] = [{ ETCD_FORCE_NEW_CLUSTER: "true" }, join(folder, "etcd.yaml")];
+  const plain = { argv: ["etcd"], environment: {} };
+  expect(command("etcd --force-new-cluster", {}, signed).forRestart(folder)).toEqual(plain);
+  expect(command("etcd", forced, signed).forRestart(folder)).toEqual(plain);
+  writeFileSync(file, "name: a\nforce-new-cluster: true\n");
+  command(`etcd --config-file ${file}`, {}, signed).forRestart(folder);
+  expect(readFileSync(join(folder, "etcd-settings.yaml"), "utf8")).toBe("name: a\n");
+  expect(command("etcd", forced).forRestart(folder).environment).toEqual(forced);
+});
+
+test("a file may tell a machine to wait, and etcd never sees that value", () => {
+  const folder = temporaryFolder();
+  const file = join(folder, "etcd.yaml");
+  writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
+  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
+  const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
+  expect(joiningConfig(values, etcd.config, {}).discoveryFallback).toBe("wait");
+  const [, flag = ""] = etcd.forRestart(folder).argv;
+  expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
+});

@@ -1,0 +1,64 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer as createHttpServer } from "node:http";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
+import { PeerProbe } from "#agent/member/peer-probe.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+
+/** A stalled server looks paused for a moment. */
+const PATIENT = { timeout: 60_000 };
+
+async function memberAt(server: Server, scheme: string) {
+  server.on("connection", (socket: Socket) => socket.on("error", () => undefined).unref());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const peerUrls = [`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  return { id: 1n, name: "b", peerUrls, clientUrls: [], isLearner: false };
+}
+
+async function stateOf(server: Server, scheme: string, ...flags: string[]): Promise<() => Promise<string>> {
+  const config = nodeConfig(...flags);
+  const probe = new PeerProbe(
+    config,
+    clusterAccess(config, credentialsIn({})),
+    [],
+    new AbortController().signal,
+  );
+  // The request for the members fails in each case, but only after a timeout for a paused member.
+  vi.spyOn(probe, "views").mockResolvedValue([]);
+  const member = await memberAt(server, scheme);
+  return async () => (await probe.reach(member, 1n)).state;
+}
+
+test.skipIf(!HAS_OPENSSL)(
+  "a server with another CA's certificate at a member's address is not that member",
+  async () => {
+    const { certFile, keyFile } = makeAuthority().issue("stranger");
+    const server = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (socket) =>
+      socket.on("error", () => undefined).end(),
+    );
+    await expect
+      .poll(await stateOf(server, "https", `--peer-trusted-ca-file=${makeAuthority().caFile}`), PATIENT)
+      .toBe("gone");
+  },
+);
+
+test("a web server at a member's address is not that member", async () => {
+  await expect
+    .poll(
+      await stateOf(
+        createHttpServer((_, response) => response.writeHead(404).end()),
+        "http",
+      ),
+      PATIENT,
+    )
+    .toBe("gone");
+});
+
+test("a TLS member that accepts connections and sends nothing counts as paused", async () => {
+  await expect.poll(await stateOf(createServer(), "https"), PATIENT).toBe("listening");
+});

@@ -1,0 +1,144 @@
+/** A machine's decisions against the real service, when a stranger, a restore or the service's transport interferes. */
+import { expect, onTestFinished, test } from "vitest";
+import { type Beginning, Founding } from "#agent/membership/founding.ts";
+import { reportCluster } from "#agent/token/report-cluster.ts";
+import { reportMemory } from "#agent/token/report-memory.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { startServing } from "#discovery/server.ts";
+import { must } from "#lib/assert.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { HostileServer } from "#test/support/hostile/hostile-server.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { memberId } from "#wire/proto/member-id.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const WINDOW_MS = 300_000;
+const FOUNDER = { name: "a", peerUrls: ["http://a.example:2380"] };
+
+async function serve(): Promise<string> {
+  const args = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", "--dns-threads=0"];
+  const options = readServeOptions([...args, `--data-dir=${temporaryFolder()}`], {});
+  const service = await startServing(
+    must(options, () => "no options"),
+    silentLogger,
+  );
+  onTestFinished(() => service.close());
+  return service.httpAddresses[0] ?? "";
+}
+
+function tokenAt(server: string, key: TokenKey, timeoutMs = 120_000): SignedToken {
+  return new SignedToken(
+    { url: new URL(`${server}/${key.token}`), http: new HttpClient({}), timeoutMs },
+    key,
+  );
+}
+
+function create(token: SignedToken, size: number): Promise<unknown> {
+  return token.post({ purpose: "descriptor", size, time: Date.now(), foundUntil: Date.now() + WINDOW_MS });
+}
+
+/** Starts FOUNDER without data, and no peer answers it. @param date Its time of day. */
+function beginAt(token: SignedToken, nonce: string, date: number): Promise<Beginning> {
+  const mark = { read: () => nonce, create: () => nonce, remove() {} };
+  const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
+  const ports = { token, probe: { views: () => Promise.resolve([]) }, mark, clock, logger: silentLogger };
+  return new Founding({ ...FOUNDER, joinOnly: false }, ports).begin();
+}
+
+test.for([
+  ["redirect", /answered 30\d.*follows no redirect/, undefined],
+  ["endlessBody", /the response is longer than/, undefined],
+  ["slowBody", /no answer within/, 100],
+  ["cutOff", /cannot reach/, undefined],
+] as const)(
+  "a response of the kind %s fails, and causes no other request",
+  async ([lie, error, timeoutMs]) => {
+    const hostile = await HostileServer.start("");
+    onTestFinished(() => hostile.close());
+    hostile.lie = () => lie;
+    const token = tokenAt(hostile.url, new TokenKey(), timeoutMs);
+    await expect(token.read()).rejects.toThrow(error);
+    await expect(create(token, 3)).rejects.toThrow(error);
+    expect(hostile.trapped).toBe(0);
+  },
+);
+
+test("a stranger with the URL can neither replace a founder's registration, send the first report, resize nor delete", async () => {
+  const [server, key, stranger] = [await serve(), new TokenKey(), new TokenKey()];
+  const token = tokenAt(server, key);
+  await create(token, 2);
+  const registration = {
+    purpose: "registration",
+    ...FOUNDER,
+    time: Date.now(),
+    nonce: "a".repeat(32),
+  } as const;
+  const before = await token.post(registration);
+  const url = `${server}/${key.token}`;
+  const { members } = (await (
+    await fetch(`${url}?status`, { headers: { accept: "application/vnd.quorate+json" } })
+  ).json()) as { members: { id: string }[] };
+  const keys = `${url}/${members[0]?.id}`;
+  const member = { ...FOUNDER, id: "1", clientUrls: [], isLearner: false };
+  const forgeries = [
+    { ...registration, time: Date.now() + 1, nonce: "b".repeat(32) },
+    {
+      purpose: "report",
+      time: Date.now(),
+      size: 1,
+      clusterId: "1",
+      generation: 1,
+      sequence: 1,
+      members: [member],
+    },
+    { purpose: "deletion", time: Date.now() },
+  ] as const;
+  const envelopes = forgeries.flatMap((message) => [
+    stranger.sign(message),
+    { ...key.sign(registration), message: JSON.stringify({ ...message, token: key.token }) },
+  ]);
+  const responses = await Promise.all([
+    fetch(keys, { method: "DELETE" }),
+    fetch(keys, { method: "PUT", body: new URLSearchParams({ value: `a=${FOUNDER.peerUrls[0]}` }) }),
+    fetch(`${url}/_config/size`, { method: "PUT", body: new URLSearchParams({ value: "1" }) }),
+    fetch(url, { method: "DELETE" }),
+    ...envelopes.map((it) => fetch(`${url}?signed`, { method: "POST", body: JSON.stringify(it) })),
+  ]);
+  expect(responses.filter(({ status }) => status < 400 || status >= 500)).toEqual([]);
+  expect(await token.read()).toEqual(before);
+});
+
+test("after the founding window, a restored registry lets no machine found a cluster, and the next report repairs it", async () => {
+  const [current, restored, key] = [await serve(), await serve(), new TokenKey()];
+  const members = [{ ...FOUNDER, id: "1", clientUrls: [], isLearner: false }];
+  const reporter = {
+    readCluster: () => Promise.resolve({ clusterId: "c1", members, isLeader: true }),
+    memory: reportMemory(key.token),
+  };
+  await create(tokenAt(current, key), 1);
+  await reportCluster({ ...reporter, token: tokenAt(current, key) });
+  // This registry is as old as the token, so it waits for one founder.
+  const token = tokenAt(restored, key);
+  await create(token, 1);
+  const begin = (): Promise<Beginning> => beginAt(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
+  await expect(begin()).rejects.toMatchObject({ code: "founding_ended" });
+  await reportCluster({ ...reporter, token });
+  expect(await begin()).toMatchObject({ type: "join", report: { clusterId: "c1", sequence: 2 } });
+});
+
+test("a founder that has lost its disk gets another member ID, even if the service shows it its old partner", async () => {
+  const key = new TokenKey();
+  const partner = { name: "b", peerUrls: ["http://b.example:2380"], nonce: "b".repeat(32), time: Date.now() };
+  const idWith = async (nonce: string): Promise<bigint> => {
+    const token = tokenAt(await serve(), key);
+    await create(token, 2);
+    await token.post({ purpose: "registration", ...partner });
+    const beginning = await beginAt(token, nonce, Date.now());
+    return beginning.type === "found" ? memberId(FOUNDER.peerUrls, beginning.cluster.token) : 0n;
+  };
+  const first = await idWith("1".repeat(32));
+  expect(await idWith("1".repeat(32))).toBe(first);
+  expect([0n, first]).not.toContain(await idWith("2".repeat(32)));
+});

@@ -1,0 +1,18 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
+import { type Removal, removeMembers } from "#agent/membership/remove-members.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { report } from "#test/discovery/support/signed-messages.ts";
+
+afterEach(() => vi.restoreAllMocks());
+
+test.for([
+  ["etcdserver: no leader", "see `quorate docs cluster/lost-quorum`"],
+  ["connect ECONNREFUSED", "it is safe to repeat the command"],
+] as const)("a removal that times out with %s says: %s", async ([failure, advice]) => {
+  vi.spyOn(LeaderCluster.prototype, "roster").mockRejectedValue(new EnvironmentError("unavailable", failure));
+  const stop = new AbortController();
+  const removal = { report: report(0, 1), signal: stop.signal, timeoutMs: 1000, note: () => stop.abort() };
+  const leaving = removeMembers(removal as unknown as Removal, (departure) => departure.leave("m1"));
+  await expect(leaving).rejects.toThrow(advice);
+});

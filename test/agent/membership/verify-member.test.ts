@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { type Search, verifyMember } from "#agent/membership/verify-member.ts";
+import type { Member } from "#etcd/members/member.ts";
+
+const member = (n: number): Member => ({
+  id: BigInt(n),
+  name: `m${n}`,
+  peerUrls: [`url${n}`],
+  clientUrls: [],
+  isLearner: false,
+});
+
+test("a list of members that only half of the answering members have is not believed", async () => {
+  const lists: Record<string, Member[]> = { url1: [member(1)], url2: [member(2)] };
+  const probe = {
+    members: (url: string) => Promise.resolve({ clusterId: 1n, members: lists[url] }),
+    traffic: () => Promise.resolve(new Map()),
+  };
+  const search = { clusterId: 1n, peerUrls: Object.keys(lists), probe } as unknown as Search;
+  await expect(verifyMember(search)).rejects.toThrow("url1 and url2 disagree");
+});

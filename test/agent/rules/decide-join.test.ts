@@ -1,0 +1,233 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { alarmAdvice } from "#agent/rules/alarm-advice.ts";
+import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import { type Liveness, type Observation, observe, type TimedSurvey } from "#agent/rules/liveness.ts";
+import type { PeerTraffic } from "#agent/rules/peer-traffic.ts";
+import type { Member } from "#etcd/members/member.ts";
+
+const AFTER_MS = 2000;
+const ALIVE: Liveness = { type: "alive", reason: "answers" };
+const UNKNOWN: Liveness = { type: "unknown", reason: "is unknown" };
+const silent = (ms: number): Liveness => ({ type: "silent", sinceMs: -ms });
+const DEAD = silent(AFTER_MS);
+
+const member = (at: number, isLearner = false): Member => ({
+  id: BigInt(at),
+  name: `m${at}`,
+  peerUrls: [`url${at}`],
+  clientUrls: [],
+  isLearner,
+});
+const newcomer = (changes: Partial<Newcomer> = {}): Newcomer => ({
+  ...member(9),
+  size: 3,
+  replaceAfterMs: AFTER_MS,
+  ...changes,
+});
+
+function observation(states: readonly Liveness[], learner = -1): Observation {
+  const members = states.map((_, at) => member(at, at === learner));
+  return {
+    members,
+    record: undefined,
+    answering: new Set(members.filter((_, at) => states[at] === ALIVE).map(({ id }) => id)),
+    listening: new Set(),
+    traffic: new Map(),
+    hasLearners: true,
+    startMs: 0,
+    endMs: 0,
+    liveness: new Map(states.map((state, at) => [BigInt(at), state])),
+  };
+}
+
+function outcome(self: Newcomer, seen: Observation, isAddRefused = false): string {
+  const decision = decideJoin(self, seen, isAddRefused);
+  return "member" in decision ? `${decision.type} ${decision.member.name}` : decision.type;
+}
+
+test("a wait for a silent member says how much time is left", () => {
+  expect(decideJoin(newcomer(), observation([ALIVE, ALIVE, silent(500)]), false)).toMatchObject({
+    leftMs: 1500,
+  });
+  expect(decideJoin(newcomer(), observation([ALIVE, ALIVE, UNKNOWN]), false)).not.toHaveProperty("leftMs");
+});
+
+test.for<[string, Partial<Newcomer>, Liveness[], string]>([
+  ["reports a full cluster when no member is dead", {}, [ALIVE], "full"],
+  ["waits when a member has not been silent long enough", {}, [silent(AFTER_MS - 1)], "wait"],
+  ["waits when a member's liveness is unknown", {}, [UNKNOWN], "wait"],
+  ["removes the member that has been silent longest", {}, [DEAD, silent(9000), ALIVE], "remove m1"],
+  [
+    "prefers to remove a dead member with its own name",
+    { name: "m0" },
+    [DEAD, silent(9000), ALIVE],
+    "remove m0",
+  ],
+  [
+    "prefers to remove a dead member with its own peer URL",
+    { peerUrls: ["url0"] },
+    [DEAD, silent(9000), ALIVE],
+    "remove m0",
+  ],
+  [
+    "waits when the member with its name has only just died",
+    { name: "m0" },
+    [silent(1), DEAD, ALIVE],
+    "wait",
+  ],
+  ["reports a full cluster when a live member has its name", { name: "m0", size: 5 }, [ALIVE], "full"],
+  ["adds itself when the token's size was raised", { size: 5 }, [ALIVE], "add"],
+])("a newcomer %s", ([, self, states, expected]) => {
+  expect(outcome(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
+});
+
+test("a vacancy is filled first, unless the cluster refuses that or has no learners", () => {
+  const [self, seen] = [newcomer({ size: 5 }), observation([DEAD, ALIVE, ALIVE, ALIVE])];
+  expect(outcome(self, seen)).toBe("add");
+  expect(outcome(self, seen, true)).toBe("remove m0");
+  expect(outcome(self, { ...seen, hasLearners: false })).toBe("remove m0");
+});
+
+test("an operator's learner is not promoted", () => {
+  const seen = observation([ALIVE, ALIVE, ALIVE], 0);
+  expect(outcome(newcomer(), seen)).toBe("wait");
+  expect(outcome(newcomer(), { ...seen, record: { ...member(0), step: "promote", voters: 0 } })).toBe(
+    "promote m0",
+  );
+});
+
+test("of members that died before the observation, the one with most failed sends is removed", () => {
+  const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([[1n, 70]]) };
+  const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([[2n, leader]]) };
+  expect(outcome(newcomer(), seen)).toBe("remove m1");
+});
+
+const situations = fc.record({
+  self: fc
+    .tuple(fc.nat(12), fc.nat(12), fc.nat(7))
+    .map(([name, url, size]) => newcomer({ name: `m${name}`, peerUrls: [`url${url}`], size })),
+  seen: fc
+    .tuple(
+      fc.array(fc.constantFrom(ALIVE, ALIVE, UNKNOWN, DEAD, silent(1), silent(9000)), { maxLength: 7 }),
+      fc.nat(12),
+    )
+    .map(([states, learner]) => observation(states, learner)),
+  isAddRefused: fc.boolean(),
+});
+
+test("a machine is added only to a vacancy, with no learner and no member of its name or address", () => {
+  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
+    fc.pre(outcome(self, seen, isAddRefused) === "add");
+    expect(votersOf(seen).length).toBeLessThan(self.size);
+    expect(
+      seen.members.filter((each) => each.isLearner || each.name === self.name || sharesUrl(each, self)),
+    ).toEqual([]);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test("a voter is removed only after the full silence, and while no learner is joining", () => {
+  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
+    const decision = decideJoin(self, seen, isAddRefused);
+    fc.pre(decision.type === "remove" && !decision.member.isLearner);
+    expect([DEAD, silent(9000)]).toContainEqual(seen.liveness.get(decision.member.id));
+    expect(votersOf(seen)).toEqual(seen.members);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+const DOUBTS = [
+  "answers",
+  "listens",
+  "leaderHears",
+  "followerHears",
+  "noMetrics",
+  "noCounters",
+  "gap",
+] as const;
+
+/** Surveys a cluster once a second. Member 1 leads, and member 0 is silent except for the given doubts. */
+function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clockMs: number): TimedSurvey[] {
+  return doubts.map((doubt, at) => {
+    const count = (wanted: typeof doubt): number =>
+      doubts.slice(0, at + 1).filter((each) => each === wanted).length;
+    const witness = (isLeader: boolean, bytes: number): PeerTraffic => ({
+      isLeader,
+      receivedBytes: new Map(
+        doubt === "noCounters"
+          ? []
+          : [
+              [0n, bytes],
+              [isLeader ? 2n : 1n, at + 1],
+            ],
+      ),
+      sendFailures: new Map(),
+    });
+    const traffic = new Map([[2n, witness(false, count("followerHears"))]]);
+    if (doubt !== "noMetrics") traffic.set(1n, witness(true, count("leaderHears")));
+    const startMs = clockMs + at * 1000 + count("gap") * 60_000;
+    const listening = new Set(doubt === "listens" ? [0n] : []);
+    return {
+      ...observation([doubt === "answers" ? ALIVE : UNKNOWN, ALIVE, ALIVE]),
+      listening,
+      traffic,
+      startMs,
+      endMs: startMs,
+    };
+  });
+}
+
+test("any sign of life or gap in the evidence restarts the silence period, on any clock", () => {
+  const doubt = fc.constantFrom(...DOUBTS);
+  const property = fc.property(
+    fc.array(fc.option(doubt, { nil: undefined, freq: 2 })),
+    doubt,
+    fc.integer(),
+    (history, last, clockMs) => {
+      const after = (seconds: number): string | undefined => {
+        const all = surveys([...history, last, ...Array.from({ length: seconds }, () => undefined)], clockMs);
+        const seen = all.reduce<Observation | undefined>(observe, undefined);
+        return seen && outcome(newcomer(), seen);
+      };
+      expect([after(0), after(1)]).not.toContain("remove m0");
+      expect(after(3)).toBe("remove m0");
+    },
+  );
+  fc.assert(property, { numRuns: 300 });
+});
+
+test.for(["answers", "listens"] as const)(
+  "the time since a member last %s does not count as silence, because it may have been paused until now",
+  (sign) => {
+    const twentySeconds = surveys([sign, ...Array.from({ length: 20 }, () => undefined)], 0);
+    const firstAndLast = twentySeconds.filter((_, at) => at % 20 === 0);
+    const seen = firstAndLast.reduce<Observation | undefined>(observe, undefined);
+    expect(seen && outcome(newcomer(), seen)).toBe("wait");
+  },
+);
+
+test.for(["NOSPACE", "CORRUPT"])(
+  "a newcomer names the alarm %s and the way out, unless it is not needed",
+  (name) => {
+    const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
+    expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
+      type: "wait",
+      reason: expect.stringMatching(`alarm ${name} blocks.*etcdctl alarm disarm`) as string,
+    });
+    expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
+  },
+);
+
+test.for([
+  [[1n], "unknown"],
+  [[1n, 2n], "silent"],
+] as const)("when the leader of four voters has heard from %o, the fourth is %s", ([heard, expected]) => {
+  const leader = {
+    isLeader: true,
+    receivedBytes: new Map(heard.map((id) => [id, 1])),
+    sendFailures: new Map(),
+  };
+  const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([[0n, leader]]) };
+  expect(observe(observe(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
+});

@@ -1,0 +1,50 @@
+/** What `quorate leave` sees of a learner, which rejects the check that voters get. */
+import { expect, test } from "vitest";
+import { credentialsIn, operatorAccess } from "#agent/member/cluster-access.ts";
+import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
+import { getMembers } from "#node/peer/cluster-http.ts";
+import { member, report } from "#test/discovery/support/signed-messages.ts";
+import { ETCDS, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { freePort } from "#test/support/ports.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+
+test.for([...ETCDS, ["quorate", quorateNode] as const])(
+  "a learner of %s counts as healthy exactly while it runs",
+  async ([, needed], context) => {
+    const [lab, server] = openLab(context, needed);
+    const voter = await startLoner(lab, server, "v");
+    const peerPort = await freePort();
+    const peerUrl = `http://127.0.0.1:${peerPort}`;
+    await etcdctl(
+      lab,
+      server,
+      [voter.clientUrl],
+      "3",
+      "member",
+      "add",
+      "l",
+      "--learner",
+      `--peer-urls=${peerUrl}`,
+    );
+    const flags = [`--initial-cluster=v=${voter.peerUrl},l=${peerUrl}`, "--initial-cluster-state=existing"];
+    const learner = await startMember(lab, server, { name: "l", peerPort, flags });
+    await learner.program.says(READY);
+    const { clusterId, members } = await eventually("the voter lists the learner's name", async () => {
+      const view = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
+      return view.members.every(({ name }) => name !== "") ? view : undefined;
+    });
+
+    const reported = members.map((each) => member(0, { ...each, id: formatId(each.id) }));
+    const cluster = new LeaderCluster(
+      { ...report(0, 1, { clusterId: formatId(clusterId), members: reported }), token: "" },
+      operatorAccess(credentialsIn({})),
+    );
+    lab.onClose(() => cluster.close());
+    expect((await cluster.roster()).healthy.size).toBe(2);
+    await learner.program.stop("SIGKILL");
+    expect((await cluster.roster()).healthy.size).toBe(1);
+  },
+);
