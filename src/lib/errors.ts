@@ -4,9 +4,35 @@
  */
 import type { ErrorCode } from "./error-codes.ts";
 
-abstract class QuorateError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
+/** What is wrong and what to do about it, as two clauses without a final period. */
+export interface Problem {
+  readonly problem: string;
+  readonly advice?: string | undefined;
+}
+
+export interface AdviceOptions extends ErrorOptions {
+  readonly advice?: string | undefined;
+}
+
+/** Joins the two parts for a person. Code that needs one of them reads its field, and never cuts this text. */
+export function formatProblem({ problem, advice }: Problem): string {
+  return advice === undefined ? problem : `${problem}; ${advice}`;
+}
+
+/** Returns the two parts of a caught value as plain data. Only quorate's own errors have advice. */
+export function toProblem(error: unknown): Problem {
+  if (error instanceof QuorateError) return { problem: error.problem, advice: error.advice };
+  return { problem: messageOf(error) };
+}
+
+abstract class QuorateError extends Error implements Problem {
+  readonly problem: string;
+  readonly advice: string | undefined;
+
+  constructor(problem: string, options?: AdviceOptions) {
+    super(formatProblem({ problem, advice: options?.advice }), options);
+    this.problem = problem;
+    this.advice = options?.advice;
     this.name = new.target.name;
   }
 }
@@ -19,16 +45,16 @@ export class RefusedError extends QuorateError {
   /** A stable identifier for logs, metrics and tests, such as `size_out_of_range`. */
   readonly code: ErrorCode;
 
-  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: ErrorCode, problem: string, options?: AdviceOptions) {
+    super(problem, options);
     this.code = code;
   }
 }
 
 /** An invalid command line or environment variable. It is printed in one line, and the exit code is 2. */
 export class UsageError extends RefusedError {
-  constructor(message: string, options?: ErrorOptions) {
-    super("usage", message, options);
+  constructor(problem: string, options?: AdviceOptions) {
+    super("usage", problem, options);
   }
 }
 
@@ -37,8 +63,8 @@ export class EnvironmentError extends QuorateError {
   /** A stable identifier, such as `unreachable`. */
   readonly code: ErrorCode;
 
-  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: ErrorCode, problem: string, options?: AdviceOptions) {
+    super(problem, options);
     this.code = code;
   }
 }
