@@ -14,14 +14,16 @@ const OUTPUT = join(root, "dist");
 const API = "src/index.ts";
 
 /** The servers get a bundle each. Sharing code with other commands would split them into dozens of files, which load slowly. */
-const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
+const SERVERS = ["src/cli/commands/join.ts", "src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/agent/backup/s3-destination.ts";
-const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
+const THREADS = globSync("src/{agent,discovery,node}/**/*-thread.ts", { cwd: root });
 /** A program of its own, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";
+/** The child process of an agent. It keeps its name, so that a running agent finds it after an upgrade. */
+const JOB = "src/agent/jobs/job-process.ts";
 
 /** Packages with native addons load from node_modules. ws uses the last two if they are installed. */
 const NATIVE_PACKAGES = [
@@ -90,8 +92,9 @@ const declarations: BuildOptions = {
 rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
   bundle("src/main.ts", [ERRORS, S3, ...SERVERS]),
-  ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
+  ...SERVERS.map((server) => bundle(server, [ERRORS, S3, ...SERVERS.filter((other) => other !== server)])),
   ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
+  bundle(JOB, [ERRORS, S3]),
   s3,
   api,
 ]);

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry, replacements, a hostile service and recoveries (test/sim).
+ * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry and machines with agents (test/sim).
  * `--minutes N` runs each simulator for a time, on new seeds. `--seed N --trace` replays one seed.
  * A failing seed prints its last events and makes the exit code 1.
  */
@@ -8,24 +8,18 @@ import { randomInt } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { BACKUP_FAULTS, BACKUP_STATES, runBackupSeed } from "#test/sim/backup/run.ts";
+import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
+import { runAgentSeed } from "#test/sim/agent/run.ts";
 import { STATES } from "#test/sim/coverage.ts";
-import { HEALTH_FAULTS, HEALTH_STATES, runHealthSeed } from "#test/sim/health/run.ts";
-import { runHostileSeed } from "#test/sim/hostile/run.ts";
-import { HOSTILE_FAULTS, HOSTILE_STATES } from "#test/sim/hostile/world.ts";
-import { runJoinSeed } from "#test/sim/join/run.ts";
-import { JOIN_FAULTS, JOIN_STATES } from "#test/sim/join/world.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
-import { runRecoverySeed } from "#test/sim/recovery/run.ts";
-import { RECOVERY_FAULTS, RECOVERY_STATES } from "#test/sim/recovery/world.ts";
 import { runRegistrySeed } from "#test/sim/registry/run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
 import { Report } from "#test/sim/report.ts";
 import { type Outcome, runSeed } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
-const KINDS = ["core", "nodes", "registry", "join", "backup", "health", "hostile", "recovery"] as const;
+const KINDS = ["core", "nodes", "registry", "agent"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
@@ -38,11 +32,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   core: { run: runSeed, states: STATES },
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
-  join: { run: runJoinSeed, states: JOIN_STATES, faults: JOIN_FAULTS },
-  backup: { run: runBackupSeed, states: BACKUP_STATES, faults: BACKUP_FAULTS },
-  recovery: { run: runRecoverySeed, states: RECOVERY_STATES, faults: RECOVERY_FAULTS },
-  health: { run: runHealthSeed, states: HEALTH_STATES, faults: HEALTH_FAULTS },
-  hostile: { run: runHostileSeed, states: HOSTILE_STATES, faults: HOSTILE_FAULTS },
+  agent: { run: runAgentSeed, states: AGENT_STATES, faults: AGENT_FAULTS },
 };
 
 function kindOf(name: string): Kind {
@@ -54,7 +44,7 @@ function kindOf(name: string): Kind {
 const FLAGS = {
   "What to simulate": {
     of: list(
-      "The Raft core alone, whole nodes, front ends that share a registry, replaced machines, backups, health reports, or a service that lies",
+      "The Raft core alone, whole nodes, front ends that share a registry, or whole machines with their agents",
       {
         fallback: KINDS,
         placeholder: KINDS.join(","),

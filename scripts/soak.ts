@@ -2,7 +2,7 @@
  * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/system/node-faults,
  * test/system/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
  * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces machines
- * (test/system/replacement).
+ * (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore.
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
@@ -54,11 +54,11 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, and replacement only --only",
-      ["nodes", "registry", "replacement"],
+      "What to test; registry takes only --minutes and --seed, and replacement and agent only --only",
+      ["nodes", "registry", "replacement", "agent"],
       "nodes",
     ),
-    only: text("The one replacement run to make, such as mixed", "", "NAME"),
+    only: text("The one replacement or agent run to make, such as 'etcd 3.5'", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
     story: text("What happens to them: see test/system/v3-faults/shared-life.ts", "faults", "faults | life"),
     minutes: integer("How long in all", 2, 1, 100_000),
@@ -77,7 +77,8 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
   if (values.of === "registry") return soakRegistry(values.seed, values.minutes);
-  if (values.of === "replacement") return soakReplacement(values.only, LOGS, print);
+  if (values.of === "replacement" || values.of === "agent")
+    return soakReplacement(values.of, values.only, LOGS, print);
   const { api, story, members, minutes, seconds, clients, keys } = values;
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);
   if (story !== "faults" && story !== "life")

@@ -35,8 +35,13 @@ test("each error code in the API's reference is thrown with the class that it na
   );
   expect(rows.length).toBeGreaterThan(10);
   // Subclasses pass their code to `super`, and `refusalOf` takes it last.
+  // A signed token's rejections come from a table of HTTP statuses.
+  const mapped: readonly string[] =
+    read("src/client/signed/signed-token.ts").match(/(?<=^ {2}4\d\d: ")\w+/gm) ?? [];
   const wrong = rows.filter(
-    ({ kind, code }) => !new RegExp(`(?:new ${kind}\\(|super\\(|undefined,)\\s*"${code}"`).test(sources),
+    ({ kind, code }) =>
+      !(kind === "RefusedError" && mapped.includes(code)) &&
+      !new RegExp(`(?:new ${kind}\\(|super\\(|undefined,)\\s*"${code}"`).test(sources),
   );
   expect(wrong).toEqual([]);
 });

@@ -1,7 +1,8 @@
 ## template: jinja
 #cloud-config
 # User data for every machine of an auto-scaling group. The image needs Debian's etcd-server and quorate's .deb.
-# ETCD_DISCOVERY is the join URL from `quorate new --signed`. It contains a secret, so restrict who can read this user data.
+# ETCD_DISCOVERY is the join URL from `quorate new --signed`. It is the cluster's root credential, so restrict who can read this user data.
+# The machines must reach each other on ports 2379, 2380 and 2384.
 # local_ipv4 is EC2's name for the private address. On another cloud, find the name with `cloud-init query --all`.
 write_files:
   - path: /etc/systemd/system/etcd.service.d/join.conf
@@ -10,6 +11,9 @@ write_files:
       ExecStart=
       ExecStart=quorate join -- /usr/bin/etcd
       EnvironmentFile=/etc/quorate/join.env
+      NotifyAccess=all
+      KillMode=mixed
+      OOMPolicy=continue
       TimeoutStartSec=infinity
       Restart=always
       RestartSec=10s

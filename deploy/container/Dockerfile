@@ -18,8 +18,8 @@ ENV PATH=/usr/bin:/bin
 USER 10001:10001
 WORKDIR /var/lib/quorate
 VOLUME /var/lib/quorate
-# The service's HTTP and DNS ports, and a node's client and peer ports.
-EXPOSE 8087/tcp 8053/udp 8053/tcp 2379/tcp 2380/tcp
+# The service's HTTP and DNS ports, a node's client and peer ports, and the port of its agent.
+EXPOSE 8087/tcp 8053/udp 8053/tcp 2379/tcp 2380/tcp 2384/tcp
 HEALTHCHECK --interval=10s --timeout=10s --start-period=30s \
   CMD ["node", "-e", "fetch('http://127.0.0.1:8087/health').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 ENTRYPOINT ["quorate"]

@@ -12,7 +12,7 @@ const INTRODUCTION = `- Each flag has an environment variable: --data-dir is ETC
 - Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
 - Separate list items with commas. If you repeat a flag, only the last value is used, except with --feature-gates.
 - A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.
-- The flags that etcd lacks also have a 'QUORATE_' variable, such as 'QUORATE_REPLACE_AFTER'. It applies if nothing else sets the flag.`;
+- The flags that etcd lacks also have a 'QUORATE_' variable, such as 'QUORATE_NAME_SERVER'. It applies if nothing else sets the flag.`;
 
 const FILE = `## Configuration file
 

@@ -63,6 +63,11 @@ export const COMMANDS: CommandLoaders = {
     summary: "manage keys and clusters with etcdctl's commands",
     load: async () => (await import("./commands/ctl.ts")).ctl,
   },
+  status: {
+    group: "Use and repair a cluster",
+    summary: "ask every machine of a cluster how it is",
+    load: async () => (await import("./commands/status.ts")).status,
+  },
   doctor: {
     group: "Use and repair a cluster",
     summary: "diagnose a cluster that does not form or is unhealthy",
@@ -70,8 +75,13 @@ export const COMMANDS: CommandLoaders = {
   },
   recover: {
     group: "Use and repair a cluster",
-    summary: "restore a cluster that has lost its quorum or its machines",
+    summary: "bring back a cluster that has lost its quorum or its machines",
     load: async () => (await import("./commands/recover.ts")).recover,
+  },
+  restore: {
+    group: "Use and repair a cluster",
+    summary: "take a cluster back to a backup",
+    load: async () => (await import("./commands/restore.ts")).restore,
   },
   token: {
     group: "Operate the discovery service",

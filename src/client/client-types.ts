@@ -40,7 +40,7 @@ export interface NewToken {
   readonly srvName?: string | undefined;
   /** A secret of 32 to 255 characters, such as a UUID. A call with the same key and settings returns the same open token. */
   readonly idempotencyKey?: string | undefined;
-  /** Creates a signed token, for `quorate join` and `quorate node`. Its secret is made here, and never sent. */
+  /** Creates a signed token, for `quorate join`. Its secret is made here, and never sent. */
   readonly signed?: boolean | undefined;
   /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */
   readonly foundingWindowMs?: number | undefined;

@@ -76,9 +76,9 @@ export class DiscoveryClient {
    */
   constructor(server: string, { key, timeoutMs, tls, serverName }: DiscoveryClientOptions = {}) {
     if (!/^https?:\/\//i.test(server) || hideSecrets(server) !== server || !ZonedUrl.canParse(server))
-      throw new UsageError(
-        `the server is ${JSON.stringify(hideSecrets(server))}; expected a URL such as http://127.0.0.1:8087`,
-      );
+      throw new UsageError(`the server is ${JSON.stringify(hideSecrets(server))}`, {
+        advice: "expected a URL such as http://127.0.0.1:8087",
+      });
     this.#server = server;
     this.#tls = { caFile: tls?.caFile ?? "", certFile: tls?.certFile ?? "", keyFile: tls?.keyFile ?? "" };
     this.#service = {
@@ -150,9 +150,9 @@ export class DiscoveryClient {
   ): Promise<Registration> {
     // Other services would store an invalid value, and the token would become unusable for all members.
     if (!isMember({ name, peerUrls }))
-      throw new UsageError(
-        `cannot register ${JSON.stringify({ name, peerUrls })}; expected a name without "=" or ",", and peer URLs such as http://10.0.1.10:2380`,
-      );
+      throw new UsageError(`cannot register ${JSON.stringify({ name, peerUrls })}`, {
+        advice: `expected a name without "=" or ",", and peer URLs such as http://10.0.1.10:2380`,
+      });
     return this.#complete({ tokenUrl: url, name, peerUrls }, options);
   }
 
@@ -222,7 +222,8 @@ export class DiscoveryClient {
     } = token;
     if (members.length > 0)
       throw new UsageError(
-        "a signed token cannot declare members, because each machine signs its own registration; leave them out, or create an open token",
+        "a signed token cannot declare members, because each machine signs its own registration",
+        { advice: "leave them out, or create an open token" },
       );
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
@@ -268,10 +269,9 @@ export class DiscoveryClient {
       );
       const page = this.#adminResult(response, isTokenList);
       if (page.next !== undefined && page.next === cursor)
-        throw new RefusedError(
-          "not_a_service",
-          `${this.#server} repeated the cursor of its list; check ${serverSetting()}`,
-        );
+        throw new RefusedError("not_a_service", `${this.#server} repeated the cursor of its list`, {
+          advice: `check ${serverSetting()}`,
+        });
       tokens.push(...page.tokens);
       cursor = page.next;
     } while (cursor !== undefined && tokens.length < count);
@@ -290,19 +290,20 @@ export class DiscoveryClient {
   async #resolve(name: string, options: CallOptions): Promise<string> {
     const token = tokenIn(name);
     if (token === "")
-      throw new UsageError("missing token; give its hash, its discovery URL or the token itself");
+      throw new UsageError("missing token", {
+        advice: "give its hash, its discovery URL or the token itself",
+      });
     // A custom token may end with a long hash, but it also has a folder.
     if (hideSecrets(token) !== token && !/^[^#]+\/[^#]+$/.test(token))
-      throw new UsageError(
-        "this looks like the secret of a join URL, so it was not sent; give the whole join URL, or the token's hash",
-      );
+      throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
+        advice: "give the whole join URL, or the token's hash",
+      });
     if (!/^[0-9a-f]{12}$/.test(name)) return token;
     const [found] = await this.#list({ hash: name }, 1, options);
     if (found !== undefined) return found.token;
-    throw new RefusedError(
-      "token_unknown",
-      `no token has the hash ${name}; if it expired or was deleted, the service's log says when`,
-    );
+    throw new RefusedError("token_unknown", `no token has the hash ${name}`, {
+      advice: "if it expired or was deleted, the service's log says when",
+    });
   }
 
   #adminResult<T>(response: HttpResponse, isValid: (json: unknown) => json is T, code?: ErrorCode): T {
@@ -312,14 +313,14 @@ export class DiscoveryClient {
     if (status >= 300 && status < 400)
       throw new RefusedError(
         "not_a_service",
-        `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}; a key is never sent on, so set ${serverSetting()} to the service's own URL`,
+        `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
+        { advice: `a key is never sent on, so set ${serverSetting()} to the service's own URL` },
       );
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
       throw refusalOf(response, undefined, code);
-    throw new RefusedError(
-      "not_a_service",
-      `${this.#server} has no admin API (status ${status}); check ${serverSetting()} and the service's version`,
-    );
+    throw new RefusedError("not_a_service", `${this.#server} has no admin API (status ${status})`, {
+      advice: `check ${serverSetting()} and the service's version`,
+    });
   }
 }
 
@@ -329,12 +330,13 @@ function idempotencyHeaderOf({ idempotencyKey: key, signed }: NewToken): Record<
   if (key === undefined) return {};
   if (signed)
     throw new UsageError(
-      "a signed token takes no idempotency key, because the service cannot repeat its secret; save the join URL instead",
+      "a signed token takes no idempotency key, because the service cannot repeat its secret",
+      { advice: "save the join URL instead" },
     );
   if (!IDEMPOTENCY_KEY.test(key))
-    throw new UsageError(
-      `the idempotency key has ${key.length} characters; expected ${IDEMPOTENCY_KEY_FORM}`,
-    );
+    throw new UsageError(`the idempotency key has ${key.length} characters`, {
+      advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
+    });
   return { [IDEMPOTENCY_HEADER]: key };
 }
 

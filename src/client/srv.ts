@@ -8,9 +8,10 @@
  */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { messageOf, RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import {
   type AddressResolver,
@@ -62,7 +63,7 @@ export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<
     const result = await entriesOf(scheme, service, request, own, names, tools);
     if (result.failure !== undefined) failures.push(result.failure);
     entries.push(...result.entries);
-    tools.logger.info(`get cluster for ${base} SRV`, {
+    tools.logger.info(scheme === "https" ? MSG.srvLookupTls : MSG.srvLookup, {
       "service-scheme": scheme,
       "service-name": service,
       "server-name": request.name,
@@ -85,8 +86,8 @@ function clusterOf(
   if (schemes.size > 1) {
     throw refusal(
       "srv_mixed",
-      `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")}); remove one of the two ` +
-        "record sets, or the members will compute different IDs",
+      `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")})`,
+      { advice: "remove one of the two record sets, or the members will compute different IDs" },
     );
   }
   const members = new Map<string, readonly string[]>();
@@ -125,11 +126,10 @@ async function entriesOf(
     const host = target.replace(/\.$/, "");
     // DNS allows any bytes in a name, but a URL and a member list do not.
     if (/[^\w.:-]/.test(host))
-      throw refusal(
-        "srv_lookup",
-        `${owner}: the target ${JSON.stringify(host)} is not a host name; remove its record`,
-      );
-    const resolved = await resolve(host, addresses, (why) => `${failed(why)}; ${TARGET_ADVICE}`);
+      throw refusal("srv_lookup", `${owner}: the target ${JSON.stringify(host)} is not a host name`, {
+        advice: "remove its record",
+      });
+    const resolved = await resolve(host, addresses, TARGET_ADVICE, failed);
     const url = `${scheme}://${joinHostPort(host, port)}`;
     const ownUrl = resolved
       .map((address) => own.get(addressKey(address, port)))
@@ -160,7 +160,7 @@ async function urlsByAddress(
   for (const text of urls) {
     const { host, port, scheme } = parseUrl(text);
     if (scheme === "unix" || scheme === "unixs") continue;
-    for (const address of await resolve(host, resolver, (why) => `${why}; ${OWN_ADVICE}`))
+    for (const address of await resolve(host, resolver, OWN_ADVICE))
       resolved.set(addressKey(address, port), text);
   }
   return resolved;
@@ -169,18 +169,19 @@ async function urlsByAddress(
 async function resolve(
   host: string,
   resolver: AddressResolver,
-  explain: (why: string) => string,
+  advice: string,
+  explain = (why: string): string => why,
 ): Promise<readonly string[]> {
   try {
     return await resolver.addresses(host);
   } catch (cause) {
     if (cause instanceof Error && cause.name === "AbortError") throw cause;
-    throw refusal("srv_lookup", explain(messageOf(cause)), { cause });
+    throw refusal("srv_lookup", explain(messageOf(cause)), { advice, cause });
   }
 }
 
-function refusal(code: ErrorCode, message: string, options?: ErrorOptions): RefusedError {
-  return new RefusedError(code, `error setting up initial cluster: ${message}`, options);
+function refusal(code: ErrorCode, problem: string, options?: AdviceOptions): RefusedError {
+  return new RefusedError(code, `error setting up initial cluster: ${problem}`, options);
 }
 
 function addressKey(address: string, port: number): string {

@@ -51,7 +51,8 @@ export class TokenClient {
       return { size, values: found.members.slice(0, size).map(({ value }) => value) };
     throw new RefusedError(
       "token_unknown",
-      `the token ${this.protocol.token} does not exist, has expired or has no valid size; for a new cluster, get a token with \`quorate new\``,
+      `the token ${this.protocol.token} does not exist, has expired or has no valid size`,
+      { advice: "for a new cluster, get a token with `quorate new`" },
     );
   }
 }

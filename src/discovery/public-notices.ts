@@ -1,12 +1,10 @@
 /** Logs what the operator of a public service must still do at each start. */
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { delegationRecords } from "#wire/discovery/about.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { servedZones } from "./config/served-zones.ts";
 import { isWithin } from "./rules/domain-name.ts";
-
-/** The message of the log line that service-wording.ts turns into a banner. */
-export const DELEGATE = "delegate DNS with these records in the parent zone";
 
 export function logPublicNotices(host: string, options: ServeOptions, logger: Logger): void {
   if (options.etcd !== undefined && (options.acme !== undefined || options.access.generatesAdminKey))
@@ -25,7 +23,7 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
   // This is advice and not a warning, because it holds for the default zone and no setting says that it was heeded.
   const note =
     zone &&
-    `If ${domain} has websites, first set --dns-zone to a zone in another domain. ` +
+    `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +
       `Strangers choose where the names in ${zone} point, and could read and set the cookies of ${domain}.`;
-  logger.info(DELEGATE, { records: servedZones(options).flatMap(delegationRecords), note });
+  logger.info(MSG.delegateDns, { records: servedZones(options).flatMap(delegationRecords), note });
 }

@@ -2,6 +2,7 @@
 
 import { joinHostPort } from "#lib/host-port.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { VERSION } from "#lib/version.ts";
@@ -89,7 +90,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
-    logger.info("ready to serve discovery requests", {
+    logger.info(MSG.serviceReady, {
       version: VERSION,
       "listen-http": http.addresses,
       "listen-dns": dnsAddresses,

@@ -1,10 +1,11 @@
 /** Rewords the service's log for a terminal, and turns its ready line into a banner. */
+import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { firstCommand } from "./first-command.ts";
-import { DELEGATE } from "./public-notices.ts";
+import type { RefusalEvent, TokenEvent } from "./service/event-log.ts";
 
 export function serviceWording(options: ServeOptions): Wording {
   return (msg, { token, ...others }) => {
@@ -13,26 +14,26 @@ export function serviceWording(options: ServeOptions): Wording {
     const { name, id: _id, protocol: _protocol, role, registered, size, ...rest } = fields;
     const count = `${textOf(registered)} of ${textOf(size)}`;
     switch (msg) {
-      case "serving DNS":
+      case MSG.servingDns:
         return "hidden";
-      case "report refused":
+      case "report refused" satisfies RefusalEvent:
         // Members that start together report at the same moment, and the slower ones simply repeat their reports.
         return fields["code"] === "report_stale" ? "hidden" : { text: msg, fields };
-      case "ready to serve discovery requests":
+      case MSG.serviceReady:
         return banner(options, fields);
-      case DELEGATE: {
+      case MSG.delegateDns: {
         const records = textOf(fields["records"]).replaceAll(",", "\n  ");
-        const note = fields["note"] === undefined ? "" : `\n${textOf(fields["note"]).replace(". ", ".\n")}\n`;
+        const note = fields["note"] === undefined ? "" : `\n${textOf(fields["note"])}\n`;
         return {
           text: `Delegate DNS with these records in the parent zone:\n\n  ${records}\n${note}`,
           isBanner: true,
         };
       }
-      case "member registered": {
+      case "member registered" satisfies TokenEvent: {
         const how = role === "member" ? "" : ` as a ${textOf(role)}`;
         return { text: `member ${quoted(textOf(name))} registered${how} (${count})`, fields: rest };
       }
-      case "token complete":
+      case "token complete" satisfies TokenEvent:
         return {
           text: `token complete (${count}); the cluster can form, and extra members can become proxies`,
           fields: rest,

@@ -14,19 +14,24 @@ export function isUpgraded(): boolean {
   return identifyOwnFile() !== INSTALLED;
 }
 
+/** Check `isUpgraded` first. The first two parameters are those of `locateSibling`. */
+export function startThread(callerUrl: string, name: string, options: WorkerOptions): Worker {
+  return new Worker(locateSibling(callerUrl, name), { env: withCompileCache(process.env), ...options });
+}
+
 /**
- * Check `isUpgraded` first.
  * @param callerUrl `import.meta.url` of the caller.
  * @param name The file's name without the extension, which is .ts in the sources and .js in the build.
  */
-export function startThread(callerUrl: string, name: string, options: WorkerOptions): Worker {
-  const file = new URL(callerUrl.replace(/[^/]+(\.\w+)(\?.*)?$/, `${name}$1`));
-  // A thread uses the compile cache only if its environment names it, and compiling would dominate its start-up.
+export function locateSibling(callerUrl: string, name: string): URL {
+  return new URL(callerUrl.replace(/[^/]+(\.\w+)(\?.*)?$/, `${name}$1`));
+}
+
+/** A thread or a child uses the compile cache only if its environment names it, and compiling would dominate its start-up. */
+export function withCompileCache(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   // getCompileCacheDir returns the subfolder for this version of Node, so we pass its parent.
   const compiled = getCompileCacheDir();
-  const env =
-    compiled === undefined ? process.env : { ...process.env, NODE_COMPILE_CACHE: dirname(compiled) };
-  return new Worker(file, { env, ...options });
+  return compiled === undefined ? env : { ...env, NODE_COMPILE_CACHE: dirname(compiled) };
 }
 
 function identifyOwnFile(): string | undefined {

@@ -1,7 +1,7 @@
 /** Suggests a correction for a misspelt name. Pure. */
 
-/** Returns `; did you mean --max-size?` if a known name is at most two edits away, and "" otherwise. */
-export function suggestion(prefix: string, name: string, known: Iterable<string>): string {
+/** Returns the advice `did you mean --max-size?` if a known name is at most two edits away. */
+export function suggestion(prefix: string, name: string, known: Iterable<string>): string | undefined {
   let best = "";
   // Any two letters are two edits from any other two.
   let bestDistance = Math.min(3, Math.max(2, name.length));
@@ -9,7 +9,7 @@ export function suggestion(prefix: string, name: string, known: Iterable<string>
     const distance = editDistance(name, candidate);
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }
-  return best === "" ? "" : `; did you mean ${prefix}${best}?`;
+  return best === "" ? undefined : `did you mean ${prefix}${best}?`;
 }
 
 /** Levenshtein distance of two short names. */

@@ -13,12 +13,11 @@ const refuse: RequestHandler = (_incoming, outgoing) => {
 export class HeldRequests {
   readonly #held = new Map<ServerResponse, IncomingMessage>();
   #handler: RequestHandler | undefined;
-  #refusedPath: string | undefined;
 
   readonly onRequest: RequestHandler = (incoming, outgoing) => {
     if (this.#handler !== undefined) {
       this.#handler(incoming, outgoing);
-    } else if (this.#held.size >= HELD_MAX || incoming.url === this.#refusedPath) {
+    } else if (this.#held.size >= HELD_MAX) {
       refuse(incoming, outgoing);
     } else {
       this.#held.set(outgoing, incoming);
@@ -31,11 +30,6 @@ export class HeldRequests {
     this.#handler = handler;
     for (const [outgoing, incoming] of this.#held) handler(incoming, outgoing);
     this.#held.clear();
-  }
-
-  /** Answers later requests for this path with 503 instead of holding them. */
-  refusePath(path: string): void {
-    this.#refusedPath = path;
   }
 
   /** Answers the requests that are held now with 503. */

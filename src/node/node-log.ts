@@ -77,8 +77,10 @@ function openOutput(name: string, enableLogRotation: boolean): Output {
     // In append mode, writing continues at the start of the file after logrotate's copytruncate.
     file = openSync(name, "a", enableLogRotation ? 0o600 : 0o644);
   } catch (cause) {
-    const message = `cannot write the log to ${name}: ${messageOf(cause)}; see --log-outputs`;
-    throw new EnvironmentError("log_file", message, { cause });
+    throw new EnvironmentError("log_file", `cannot write the log to ${name}: ${messageOf(cause)}`, {
+      advice: "see --log-outputs",
+      cause,
+    });
   }
   const write = (line: string): void => {
     try {

@@ -3,6 +3,7 @@
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 /** The last line is the reason. */
@@ -24,7 +25,7 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   } else {
     logger.warn("failed to start etcd", { error });
   }
-  logger.fatal("discovery failed", { error });
+  logger.fatal(MSG.discoveryFailed, { error });
 }
 
 const TOKEN_ERRORS = new Set<ErrorCode | undefined>([

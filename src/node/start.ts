@@ -6,6 +6,7 @@
 import { Registry } from "@prometheus-io/client";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
@@ -89,7 +90,6 @@ class MemberLifecycle {
   #v3Api: V3Api | undefined = undefined;
   #grpc: GrpcServer | undefined = undefined;
   #node: RunningNode | undefined = undefined;
-  readonly #closing = new AbortController();
 
   constructor(config: NodeConfig, log: NodeLog) {
     this.#config = config;
@@ -104,7 +104,7 @@ class MemberLifecycle {
     // Listen before registering, so that a port in use does not spoil a discovery token.
     const { peers, clients, metrics } = this.#held;
     const calls = this.#calls;
-    this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
+    this.#logger.info(MSG.configuringPeerListeners, { "listen-peer-urls": texts(config.listenPeerUrls) });
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
     const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
     this.#peerListeners.push(
@@ -115,7 +115,7 @@ class MemberLifecycle {
         this.#logger,
       )),
     );
-    this.#logger.info("configuring client listeners", {
+    this.#logger.info(MSG.configuringClientListeners, {
       "listen-client-urls": texts(config.listenClientUrls),
     });
     this.#clientListeners.push(...(await openClientListeners(config, clientTls, serving, this.#logger)));
@@ -133,12 +133,7 @@ class MemberLifecycle {
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
-    const join = config.hasJoinUrl ? await import("#agent/native-join.ts") : undefined;
-    // Each founder asks the others whether they already run, and a held request would delay it.
-    if (join !== undefined && !isRestart) peers.refusePath("/members");
-    const found = isRestart
-      ? undefined
-      : await this.#bootstrap(join?.bootstrapOrReplace ?? bootstrap, connectTls, signal);
+    const found = isRestart ? undefined : await this.#bootstrap(connectTls, signal);
     if (found?.type === "proxy") {
       await this.close();
       return found;
@@ -179,8 +174,6 @@ class MemberLifecycle {
     peers.release(node.handlePeer);
     metrics.release(api.metricsListener);
     this.#logServing(node);
-    // A member that has moved may need a snapshot to get ready, which the leader sends only to its listed URL.
-    void join?.accompanyNode(config, this.#logger, this.#closing.signal);
     if ((await readyOrEnded(node, signal)) === "ready") {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
@@ -273,25 +266,22 @@ class MemberLifecycle {
     return side;
   }
 
-  #bootstrap(find: typeof bootstrap, tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
+  #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
     const client: ClusterClient = {
       members: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
       version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
     const logger = this.#log.logger.named("node/bootstrap");
-    return find(this.#config, { names: systemResolver, client, logger, signal });
+    return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
   }
 
   #logStart(isRestart: boolean): void {
     const config = this.#config;
-    if (isRestart && !config.hasJoinUrl && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
-      this.#logger.warn(
-        "discovery token is ignored since cluster already initialized; valid logs are found",
-        { "data-dir": config.dataDir },
-      );
+    if (isRestart && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
+      this.#logger.warn(MSG.discoveryIgnored, { "data-dir": config.dataDir });
     }
-    this.#logger.info("starting an etcd server", {
+    this.#logger.info(MSG.serverStarting, {
       "etcd-version": versionRange(config.pinnedVersion).version,
       "quorate-version": VERSION,
       "node-version": process.version,
@@ -337,25 +327,20 @@ class MemberLifecycle {
   }
 
   #logServing(node: RunningNode): void {
-    this.#logger.info("now serving peer/client/metrics", {
+    this.#logger.info(MSG.serverListening, {
       "local-member-id": formatId(node.port.memberId),
       ...this.#urls(),
     });
     for (const address of this.#peerListeners.flatMap(({ urls }) => urls))
-      this.#logger.info("serving peer traffic", { address });
+      this.#logger.info(MSG.servingPeers, { address });
   }
 
   #logReady(): void {
     const logger = this.#logger;
-    logger.info("ready to serve client requests");
+    logger.info(MSG.memberReady);
     for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
       const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");
-      logger.info(
-        isPlaintext
-          ? "serving client traffic insecurely; this is strongly discouraged!"
-          : "serving client traffic securely",
-        { address },
-      );
+      logger.info(isPlaintext ? MSG.servingInsecurely : MSG.servingSecurely, { address });
     }
   }
 
@@ -374,16 +359,15 @@ class MemberLifecycle {
       "advertise-peer-urls": advertisePeerUrls,
       "advertise-client-urls": advertiseClientUrls,
     };
-    this.#logger.info("closing etcd server", fields);
+    this.#logger.info(MSG.serverClosing, fields);
     // Clients go first, because their requests still need the node, and the node needs its peers.
     await this.#closeClients();
     await node.stop();
     await this.close();
-    this.#logger.info("closed etcd server", fields);
+    this.#logger.info(MSG.serverClosed, fields);
   }
 
   async #closeClients(): Promise<void> {
-    this.#closing.abort();
     this.#held.clients.close();
     this.#held.metrics.close();
     const listeners = this.#clientListeners.splice(0);

@@ -6,7 +6,7 @@ import type { ServerProbe } from "./server-probe.ts";
 
 export interface OtherServer {
   /** The code of doctor's finding. */
-  readonly code: string;
+  readonly code: "endpoint_peer_port" | "endpoint_foreign" | "endpoint_proxy";
   /** Continues a sentence that begins with the server's address. */
   readonly what: string;
   readonly fix: string;

@@ -21,7 +21,7 @@ export function refuseRemoved(command: string): void {
   const replacement = REPLACEMENTS.get(command);
   if (replacement === undefined) return;
   const condition = command.startsWith("ETCDCTL_API=2") ? " nodes that have --enable-v2" : "";
-  throw new RemovedCommandError(
-    `${command} was removed; use etcd's own \`${replacement}\`, which works with quorate${condition}`,
-  );
+  throw new RemovedCommandError(`${command} was removed`, {
+    advice: `use etcd's own \`${replacement}\`, which works with quorate${condition}`,
+  });
 }

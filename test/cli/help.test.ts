@@ -90,8 +90,6 @@ test.each([
   ["put a b", "quorate ctl put"],
   ["member list", "quorate ctl member"],
   ["snapshot save x", "quorate ctl snapshot"],
-  ["status", "quorate ctl endpoint status"],
-  ["restore", "quorate ctl snapshot restore"],
   ["token lsit", "did you mean list?"],
 ])("quorate %s points to %s", async (line, pointer) => {
   expect(await printed(line)).toContain(pointer);

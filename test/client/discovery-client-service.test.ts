@@ -143,7 +143,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   await expect(client.resize(url, 3)).rejects.toMatchObject({ code: "incomplete" });
   const members = [1, 2].map((n) => ({ ...member(n), id: `a${n}`, clientUrls: [], isLearner: false }));
   const readCluster = () => Promise.resolve({ clusterId: "c1", members, isLeader: true });
-  await reportCluster({ token, readCluster, memory: reportMemory(token.key.token) });
+  await reportCluster({ token, readCluster, memory: reportMemory(token.key.token), date: Date.now });
   await expect(client.resize(bare, 3)).rejects.toMatchObject({ code: "bad_secret" });
   await expect(client.resize(url, 1)).rejects.toThrow("quorate token resize");
   expect(await client.resize(url, 5)).toEqual({ size: 5, missing: 3 });

@@ -23,3 +23,9 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   expect(messages.length).toBeGreaterThan(50);
   expect(unknown).toEqual([]);
 });
+
+test("no code cuts a message at its semicolon; read `problem` or `advice` instead", () => {
+  // The pattern `; *` separates cookies.
+  const cutting = /\.(?:split|replace|replaceAll|match|indexOf|lastIndexOf)\(["`/]; (?!\*)|\(\.[*+]\??\); /;
+  expect(sources.filter((file) => cutting.test(read(file)))).toEqual([]);
+});

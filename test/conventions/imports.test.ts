@@ -24,6 +24,18 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   cli: [["."], ["commands"], ["support"]],
   tools: [["doctor", "up"], ["ctl"], ["."]],
+  agent: [
+    ["."],
+    ["jobs", "recovery", "upkeep"],
+    ["backup", "membership"],
+    ["api"],
+    ["state"],
+    ["token"],
+    ["member"],
+    ["ports"],
+    ["support"],
+    ["rules"],
+  ],
   discovery: [
     ["."],
     ["http", "v3", "dns", "acme"],
@@ -51,12 +63,10 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
 
 /** Modules that may import only some of the modules below them. */
 const ONLY: Readonly<Record<string, RegExp>> = {
+  agent: /^(?!discovery\/)/,
   discovery: /^(?:discovery|wire|lib)\//,
   raft: /^(?:raft|wire\/proto|lib)\//,
 };
-
-/** These files still call code that has moved up into the agent. */
-const CALL_THE_AGENT = ["node/start.ts", "client/signed/manage-token.ts"];
 
 /** The module of `folder` that contains a file. */
 function moduleIn(folder: string, file: string): string {
@@ -75,7 +85,8 @@ function violations(file: string, source: string): string[] {
   return importsOf(join("src", file), source)
     .map((target) => relative("src", target))
     .filter((target) => {
-      if (CALL_THE_AGENT.includes(file) && target.startsWith("agent/")) return false;
+      // etcd and the node differ only in agent/member.
+      if (/^agent\/(?!member\/)/.test(file) && target.startsWith("node/")) return true;
       if (ONLY[moduleIn(".", file)]?.test(target) === false) return true;
       const folder = commonOf(file, target);
       const rows = ROWS[folder];
@@ -114,6 +125,8 @@ test("source files import only from the modules below them", () => {
 test.for([
   ["lib/x.ts", "#discovery/rules/cluster.ts"],
   ["discovery/x.ts", "#node/start.ts"],
+  ["agent/recovery/x.ts", "#node/start.ts"],
+  ["node/x.ts", "#agent/agent.ts"],
   ["discovery/x.ts", "#client/x.ts"],
   ["discovery/dns/x.ts", "../http/app.ts"],
   ["discovery/rules/x.ts", "../registry/store.ts"],

@@ -8,8 +8,7 @@ const SHORT_LIVED = /^src\/(?:tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
   "src/cli/commands/join.ts",
-  "src/cli/commands/node.ts",
-  "src/node/start.ts",
+  "src/agent/api/port-tls.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",
   "src/discovery/registry/open-registry.ts",
@@ -21,7 +20,8 @@ const AT_START = [
   "src/etcd/config/node-file.ts",
   "src/node/state/auth/bcrypt.ts",
   "src/node/state/auth/jwt-tokens.ts",
-  // A member lists its backups as soon as it has started.
+  // An agent uses these two only in the short-lived process of a job.
+  "src/agent/jobs/job-table.ts",
   "src/agent/backup/open-destination.ts",
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",
@@ -29,8 +29,12 @@ const AT_START = [
   "src/wire/web/documents.ts",
 ];
 
-/** `startThread` itself, and `up`, which starts whole processes and reports a start that fails. */
-const GUARDED = ["src/tools/up/supervisor.ts", "src/lib/start-thread.ts"];
+/** `startThread` itself, and `up` and `join`, which start whole processes and report a start that fails. */
+const GUARDED = [
+  "src/agent/member/process/spawn-member.ts",
+  "src/tools/up/supervisor.ts",
+  "src/lib/start-thread.ts",
+];
 
 const LOADS =
   /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;

@@ -5,7 +5,9 @@ import { reachedFrom, tracked } from "./support/files.ts";
 const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
 /** The public API, and the files that run as a process or a worker thread, which no other file imports. */
 const entryPoints = sources.filter(
-  (file) => /^src\/(?:main|index|tools\/up\/relay)\.ts$/.test(file) || file.endsWith("-thread.ts"),
+  (file) =>
+    /^src\/(?:main|index|agent\/jobs\/job-process|tools\/up\/relay)\.ts$/.test(file) ||
+    file.endsWith("-thread.ts"),
 );
 
 test("the program or a test imports every source file: delete the others", () => {

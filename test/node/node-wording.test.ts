@@ -1,19 +1,7 @@
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { LogFields, LogThreshold } from "#lib/log/logger.ts";
 import { prettyLine } from "#lib/log/pretty-line.ts";
-import { HIDDEN_LINES, nodeRules, nodeWording } from "#node/node-wording.ts";
-
-test("the sources still log every message that the terminal rewords or hides", () => {
-  const folder = join(import.meta.dirname, "../../src");
-  const sources = readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((file) => file.endsWith(".ts") && !file.endsWith("-wording.ts"))
-    .map((file) => readFileSync(join(folder, file), "utf8"))
-    .join("");
-  const messages = [...HIDDEN_LINES, ...Object.keys(nodeRules())];
-  expect(messages.filter((msg) => !sources.includes(JSON.stringify(msg)))).toEqual([]);
-});
+import { nodeWording } from "#node/node-wording.ts";
 
 test("a terminal shows a lost peer and a lost leader, but not while the node stops", () => {
   const line = prettyLine({ hasColor: false, wording: nodeWording() });

@@ -2,6 +2,7 @@
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { identifyProcess } from "#agent/member/process/process-identity.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { PASS_TRIAL } from "../interop/agent/under-join.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
@@ -40,7 +41,7 @@ async function reported(joinUrl: string): Promise<void> {
 }
 
 test.for(["open", "signed"])(
-  "a founder under join resumes after a crash, execs etcd, and never starts without its data (%s token)",
+  "a founder under join resumes after a crash, is the parent of etcd, and never starts without its data (%s token)",
   async (kind, context) => {
     const [lab, plain] = openLab(context, etcd34);
     const service = await sharedService(lab);
@@ -53,11 +54,8 @@ test.for(["open", "signed"])(
     await b.program.says(/"starting etcd"/);
     const a = await startAgain(lab, etcd, crashed, { flags: [] });
     await allReady([a, b]);
-    expect(readlinkSync(`/proc/${a.program.pid}/exe`)).toBe(realpathSync(plain.etcd));
-    expect((await lab.run("pgrep", ["-P", `${a.program.pid}`])).output).toBe("");
-    const sideProcesses = async (): Promise<string> =>
-      (await lab.run("pgrep", ["-cf", `join .*${new URL(url).pathname}`])).output.trim();
-    expect(await sideProcesses()).toBe(kind === "open" ? "0" : "2");
+    const child = await lab.ok("pgrep", ["-P", `${a.program.pid}`]);
+    expect(readlinkSync(`/proc/${child}/exe`)).toBe(realpathSync(plain.etcd));
 
     const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
       name: "c",
@@ -70,7 +68,7 @@ test.for(["open", "signed"])(
     );
 
     await Promise.all([a, b, proxy].map(({ program }) => program.stop("SIGKILL")));
-    await expect.poll(sideProcesses).toBe("0");
+    await expect.poll(() => identifyProcess(Number(child))).toBeUndefined();
     rmSync(join(a.dataDir, "member/wal"), { recursive: true });
     const empty = await startAgain(lab, etcd, a, { flags: [] });
     await empty.program.says(kind === "open" ? /quorate adopt/ : /cannot reach the cluster/);
@@ -129,15 +127,11 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   await dry.program.says(/^Decision: .*\bc \(\w+\)/);
   expect(existsSync(dry.dataDir)).toBe(false);
 
-  // This script runs etcd after killing the side process, whose command line is the only one that names the token.
+  // This script pauses the agent, so that it cannot promote its member.
   const script = join(lab.dir, "etcd-alone");
-  writeFileSync(
-    script,
-    `#!/bin/sh\n${PASS_TRIAL}\nkill -9 $(pgrep -f '${withoutSecret(url)}.*etcd-alone')\nexec ${plain.etcd} "$@"\n`,
-    {
-      mode: 0o755,
-    },
-  );
+  writeFileSync(script, `#!/bin/sh\n${PASS_TRIAL}\nkill -STOP $PPID\nexec ${plain.etcd} "$@"\n`, {
+    mode: 0o755,
+  });
   const learner = await startMember(lab, wrapped({ ...plain, etcd: script }, url, ...tls), {
     ...options,
     name: "d",

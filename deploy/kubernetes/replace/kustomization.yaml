@@ -6,6 +6,20 @@ resources:
   - ../cluster.yaml
 patches:
   - patch: |-
+      apiVersion: v1
+      kind: Service
+      metadata:
+        name: etcd
+      spec:
+        ports:
+          - { name: agent, port: 2384 }
+  # The first rule is the one for members, so clients cannot reach the agents.
+  - target: { kind: NetworkPolicy, name: etcd }
+    patch: |-
+      - op: add
+        path: /spec/ingress/0/ports/-
+        value: { port: agent }
+  - patch: |-
       apiVersion: apps/v1
       kind: StatefulSet
       metadata:
@@ -18,13 +32,26 @@ patches:
             containers:
               - name: quorate
                 args:
+                  - join
+                  - --discovery-fallback=wait
+                  - --
+                  - quorate
                   - node
                   - --name=$(NAME)
                   - --data-dir=/var/lib/quorate/node
-                  - --discovery-fallback=exit
                   - --listen-peer-urls=http://0.0.0.0:2380
                   - --initial-advertise-peer-urls=http://$(NAME).$(DOMAIN):2380
                   - --listen-client-urls=http://0.0.0.0:2379
                   - --advertise-client-urls=http://$(NAME).$(DOMAIN):2379
                 envFrom:
                   - secretRef: { name: etcd-discovery }
+                ports:
+                  - { name: agent, containerPort: 2384 }
+                # The member does not run while its pod waits for a place or takes part in a recovery, and a restart
+                # would interrupt both. So only the readiness probe asks the member.
+                startupProbe:
+                  httpGet: null
+                  tcpSocket: { port: agent }
+                livenessProbe:
+                  httpGet: null
+                  tcpSocket: { port: agent }

@@ -2,6 +2,7 @@
 import { JSON_TYPE, statusOf } from "#discovery/http/v2-error.ts";
 import {
   CAUSES,
+  CHALLENGE,
   KEYS_ROUTE,
   OPERATIONS,
   type Operation,
@@ -98,6 +99,8 @@ function responsesOf({
       ...(isPlain && { "text/plain": text("the explanation") }),
     };
     const causes = names.map((name) => CAUSES[name]).join("; ");
+    if (query?.["signed"] !== undefined && (status === 404 || status === 410))
+      return [status, response(causes, content, CHALLENGE)];
     return [status, response(causes, content, status === 429 || status === 503 ? RETRY_AFTER : undefined)];
   });
   return Object.fromEntries([

@@ -61,7 +61,8 @@ export const CAUSES: Readonly<Record<V2RefusalName, string>> = {
   keyNotFound: "unknown, expired or deleted token; unknown member",
   needsHttps: "the request came to port 80 of a public service",
   methodNotAllowed: "unsupported method",
-  conflict: "the domain is taken, or a report is not newer than the last one",
+  conflict:
+    "the domain is taken, a report is not newer than the last one, or a message has the wrong challenge",
   deleted: "the token of an idempotency key has ended, or a signed token was deleted",
   alreadyExists: "the member or custom token already exists",
   bodyTooLarge: "the body is too large",
@@ -100,6 +101,9 @@ const variant = (description: string): Schema => ({ ...text(description), enum: 
 const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
 const OWNER_KEY = { [OWNER_KEY_HEADER]: text("key that deletes the token, with --require-owner-key") };
 const INDEX = { "X-Etcd-Index": integer("the token's index; wait from the next one") };
+export const CHALLENGE = {
+  "X-Quorate-Challenge": text("with `signed`, the value for the next message's `to.challenge`"),
+};
 const FORM_ERRORS = ["invalidField", "invalidForm", "bodyTooLarge"] as const;
 const READ_ERRORS = ["invalidField", "readOnly", "keyNotFound", "unavailable"] as const;
 const WRITE_ERRORS = [
@@ -153,7 +157,7 @@ const TOKEN: readonly Operation[] = [
       [STATUS_TYPE]: ref("Status"),
       [PLAIN]: text("the DNS domain"),
     },
-    resultHeaders: { ...INDEX, ...WARNING },
+    resultHeaders: { ...INDEX, ...WARNING, ...CHALLENGE },
     errors: [...READ_ERRORS, "deleted"],
   },
   { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
@@ -257,6 +261,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       query: { signed: variant("selects this request") },
       json: ref("Envelope"),
       result: json("SignedState"),
+      resultHeaders: { ...INDEX, ...CHALLENGE },
       errors: [...READ_ERRORS, "unauthorized", "conflict", "deleted", "bodyTooLarge", "tooManyRequests"],
     },
     {

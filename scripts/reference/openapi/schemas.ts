@@ -2,8 +2,14 @@
 import { V2_ERRORS } from "#discovery/http/v2-error.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
 import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
-import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
-import type { Envelope, SignedState } from "#wire/signed/messages.ts";
+import type {
+  StatusAnnouncement,
+  StatusMember,
+  StatusRefusal,
+  StatusSigned,
+  TokenStatus,
+} from "#wire/discovery/token-status.ts";
+import { ANNOUNCEMENT_KINDS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
 
 export interface Schema {
   readonly type?: string;
@@ -58,7 +64,7 @@ const SHARED = {
   created_at: time("time of creation"),
   expires_at: optional(time("absent if the token never expires")),
   health: optional({
-    ...text("absent until the cluster has reported"),
+    ...text("absent until the cluster has reported, or announced a fault"),
     enum: ["healthy", "degraded", "silent"],
   }),
   checked_at: optional(time("time at which a member last checked the cluster")),
@@ -78,6 +84,9 @@ const STATUS: Fields<TokenStatus> = {
   cluster_id: optional(text("etcd's cluster ID in hex, if known")),
   problems: optional(texts("why the cluster is not healthy, the worst first")),
   last_backup_at: optional(time("time of the newest good backup")),
+  announcements: optional(
+    list(ref("Announcement"), "machines that wait or are in trouble; absent for an open token"),
+  ),
   signed: optional({ ...ref("SignedStatus"), description: "absent for an open token" }),
 };
 
@@ -88,6 +97,7 @@ const SUMMARY: Fields<TokenSummary> = {
   created_by: optional(text("name of the key that created the token")),
   reported_at: optional(time("time of the last report")),
   problem: optional(text("the reason why the cluster does not form, or is not healthy")),
+  advice: optional(text("what to do about the problem")),
 };
 
 export const SCHEMAS: Readonly<Record<string, Schema>> = {
@@ -120,6 +130,17 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     address: text("the client's address"),
     reason: text("the error that the client got"),
   }),
+  Announcement: object<StatusAnnouncement>({
+    name: text("chosen by the machine, so escape it"),
+    peer_urls: texts("the machine's addresses"),
+    agent_port: optional(integer("port of the machine's agent")),
+    kind: {
+      ...text("what the machine announces"),
+      enum: ANNOUNCEMENT_KINDS.filter((kind) => kind !== "resolved"),
+    },
+    reason: text("written by the machine, so escape it"),
+    time: time("when the machine last repeated it"),
+  }),
   SignedStatus: object<StatusSigned>({
     found_until: optional(time("end of the founding window")),
     generation: optional(integer("generation of the last report")),
@@ -143,7 +164,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     descriptor: optional({ ...ref("Envelope"), description: "the token's settings" }),
     registrations: list(ref("Envelope"), "in the order of their arrival"),
     report: optional({ ...ref("Envelope"), description: "the last report" }),
-    recovery: optional(list(ref("Envelope"), "the roll call, the offers and the order of `quorate recover`")),
+    announcements: optional(list(ref("Envelope"), "one for each machine that waits or is in trouble")),
     reportDue: optional(boolean("asks for a report even if nothing has changed")),
   }),
   Envelope: object<Envelope>({

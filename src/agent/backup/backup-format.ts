@@ -1,6 +1,7 @@
 /** The names and contents of backups. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { BackupOrigin } from "../rules/recovery-request.ts";
 import type { BackupInfo } from "./backup-info.ts";
 import type { Chunks } from "./destination.ts";
 import { decrypt, encrypt } from "./streaming-aead.ts";
@@ -17,16 +18,37 @@ export interface BackupFormat {
 }
 
 const TIME = /-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
-const POSITION = /Z-g(\d{1,16})-r(\d{1,16})-([0-9a-f]{1,16})-/;
+const POSITION = /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})-/;
 const TOKEN_DIGITS = 12;
 const MAC_DIGITS = 32;
 
-/** `KIND-TOKEN-TIME-gGENERATION-rREVISION-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing without a download. */
-export function encryptedFormat(key: TokenKey, kind: "cluster" | "discovery" = "cluster"): BackupFormat {
+export type BackupKeys = NonNullable<BackupOrigin["keys"]>;
+
+/** Returns what it takes to read and write a token's backups. The keys reveal nothing else about its secret. */
+export function deriveBackupKeys(key: TokenKey): BackupKeys {
+  return {
+    token: key.token,
+    name: key.derive("backup name").toString("hex"),
+    content: key.derive("backup content").toString("hex"),
+  };
+}
+
+/**
+ * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing without
+ * a download.
+ */
+export function encryptedFormat(
+  key: TokenKey | BackupKeys,
+  kind: "cluster" | "discovery" = "cluster",
+): BackupFormat {
   const prefix = `${kind}-${key.token.slice(0, TOKEN_DIGITS)}-`;
-  const [nameKey, contentKey] = [key.derive("backup name"), key.derive("backup content")];
-  const nameOf = ({ time, generation, revision, clusterId }: BackupInfo): string => {
-    const position = kind === "cluster" ? `-g${generation}-r${revision}-${clusterId}` : "";
+  const keys = "derive" in key ? deriveBackupKeys(key) : key;
+  const nameKey = Buffer.from(keys.name, "hex");
+  const contentKey = Buffer.from(keys.content, "hex");
+  const nameOf = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
+    // The first version of the format had no entry.
+    const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
+    const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
     const text = prefix + stampOf(time) + position;
     return `${text}-${createHmac("sha256", nameKey).update(text).digest("hex").slice(0, MAC_DIGITS)}.backup`;
   };
@@ -54,8 +76,10 @@ const stampOf = (time: number): string => new Date(time).toISOString().replaceAl
 function parseName(name: string, nameOf: BackupFormat["nameOf"]): BackupInfo | undefined {
   const time = Date.parse(TIME.exec(name)?.[0].replace(TIME, "$1-$2-$3T$4:$5:$6Z") ?? "");
   if (Number.isNaN(time)) return undefined;
-  const [, generation = 0, revision = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
-  const info = { time, clusterId, generation: Number(generation), revision: Number(revision) };
-  const [given, expected] = [Buffer.from(name), Buffer.from(nameOf(info))];
+  const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
+  const lastEntry = { term: Number(term), index: Number(index) };
+  const info = { time, clusterId, generation: Number(generation), revision: Number(revision), lastEntry };
+  const given = Buffer.from(name);
+  const expected = Buffer.from(nameOf(info));
   return given.length === expected.length && timingSafeEqual(given, expected) ? info : undefined;
 }

@@ -2,6 +2,7 @@
 
 import { hasCode, isExpected, RefusedError } from "#lib/errors.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { BackupError } from "./backup-error.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { BackupResults } from "./backup-results.ts";
 
@@ -12,7 +13,7 @@ const PATIENCE_MS = 300_000;
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
 
-/** A message starts with the step that failed and a colon. The code `cluster_unavailable` means that waiting may help. */
+/** A BackupError names the step that failed. The code `cluster_unavailable` means that waiting may help. */
 export interface BackupPort {
   /** Milliseconds since 1970. */
   date(): number;
@@ -35,6 +36,8 @@ export interface ScheduleOptions {
   readonly intervalMs: number;
   readonly results: Pick<BackupResults, "succeeded" | "failed">;
   readonly onFailure: (error: Error) => void;
+  /** Called whenever the backups are up to date, which ends a failure. */
+  readonly onCurrent?: () => void;
 }
 
 export class BackupSchedule {
@@ -53,15 +56,16 @@ export class BackupSchedule {
     try {
       let pauseMs = this.#dueInMs(await port.list(), port.date());
       if (pauseMs === 0 && !(await port.inTurn((turn) => this.#take(port, turn)))) pauseMs = POLL_MS;
-      [this.#failures, this.#waitedMs] = [0, 0];
+      else this.#options.onCurrent?.();
+      this.#failures = 0;
+      this.#waitedMs = 0;
       return pauseMs;
     } catch (error) {
       if (!isExpected(error)) throw error;
       if (hasCode(error, "cluster_unavailable") && (this.#waitedMs += POLL_MS) < PATIENCE_MS) return POLL_MS;
       const { name, intervalMs, results, onFailure } = this.#options;
       onFailure(error);
-      // Anybody with the token's URL reads the report, so it names no bucket, path or account.
-      results.failed(port.date(), `${name} ${error.message.replace(/:.*/s, "")}; see its log`);
+      results.failed(port.date(), `${name} ${summarize(error)}; see its log`);
       return Math.min(intervalMs, RETRY_MS * 2 ** this.#failures++);
     }
   }
@@ -77,8 +81,9 @@ export class BackupSchedule {
     if (newestFirst({ ...newest, time }, info) < 0)
       throw new RefusedError(
         "other_cluster",
-        `is behind the newest backup: that has generation ${newest.generation} and revision ${newest.revision}, ` +
-          `but this cluster has ${info.generation} and ${info.revision}; if this is the current cluster, move the old backups away`,
+        `this cluster is behind the newest backup: that has generation ${newest.generation} and revision ${newest.revision}, ` +
+          `but this cluster has ${info.generation} and ${info.revision}`,
+        { advice: "if this is the current cluster, move the old backups away" },
       );
     await turn.save(info);
     this.#savedAt = time;
@@ -96,4 +101,10 @@ export class BackupSchedule {
     if (last > 0) results.succeeded(last);
     return Math.max(0, last + intervalMs - now);
   }
+}
+
+/** Anybody with the token's URL reads the report, so it names no bucket, path or account. */
+function summarize(error: Error): string {
+  if (error instanceof BackupError) return `cannot ${error.action}`;
+  return hasCode(error, "other_cluster") ? "is behind the newest backup" : "cannot take a snapshot";
 }

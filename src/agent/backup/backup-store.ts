@@ -1,9 +1,10 @@
 /** The backups of one token, or of the registry, in one destination. */
 import { createHash, type Hash } from "node:crypto";
-import { codeOf, EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { codeOf, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
+import { BackupError } from "./backup-error.ts";
 import type { BackupFormat } from "./backup-format.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
@@ -15,7 +16,7 @@ export interface Backup extends BackupInfo, StoredFile {}
 const LISTED_MAX = 100_000;
 const CAUSE_LENGTH_MAX = 300;
 
-/** Every method throws EnvironmentError backup_failed if the destination or a local file fails. */
+/** Every method throws BackupError if the destination or a local file fails. */
 export class BackupStore {
   readonly location: string;
   readonly #destination: Destination;
@@ -35,7 +36,8 @@ export class BackupStore {
       for await (const file of this.#destination.list(this.#format.prefix)) {
         if (++count > LISTED_MAX) throw new Error(`it has more than ${LISTED_MAX} files`);
         const info = this.#format.parse(file.name);
-        if (info !== undefined) backups.set(file.name, { ...info, ...file });
+        const bytes = Number.isSafeInteger(file.bytes) ? Math.max(0, file.bytes) : 0;
+        if (info !== undefined) backups.set(file.name, { ...info, name: file.name, bytes });
       }
       return [...backups.values()].toSorted(newestFirst);
     });
@@ -80,17 +82,29 @@ export class BackupStore {
   ): Promise<Backup> {
     for (const backup of candidates) {
       try {
-        await writeFileDurably(file, 0o600, this.#read(backup.name));
+        await this.download(backup.name, file);
         return backup;
       } catch (error) {
-        if (!hasCode(error, "backup_damaged")) throw this.#failure("fetch a backup", error);
-        onDamaged(`backup ${backup.name} is damaged: ${messageOf(error)}`);
+        if (!hasCode(error, "backup_damaged")) throw error;
+        onDamaged(messageOf(error));
       }
     }
-    throw new RefusedError(
-      "backup_missing",
-      `${this.location} has no intact backup that matches; check the location and the secret`,
-    );
+    throw new RefusedError("backup_missing", `${this.location} has no intact backup that matches`, {
+      advice: "check the location and the secret",
+    });
+  }
+
+  /** Writes one backup to `file`, which appears only if that succeeds. @throws RefusedError backup_damaged, backup_missing */
+  async download(name: string, file: string): Promise<void> {
+    // The name may come from another machine, and becomes part of a path.
+    if (this.#format.parse(name) === undefined)
+      throw new RefusedError("backup_missing", `${JSON.stringify(name)} is not a backup of this token`);
+    try {
+      await writeFileDurably(file, 0o600, this.#read(name));
+    } catch (cause) {
+      if (!hasCode(cause, "backup_damaged")) throw this.#failure("fetch a backup", cause);
+      throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${messageOf(cause)}`, { cause });
+    }
   }
 
   #read(name: string): Chunks {
@@ -101,9 +115,9 @@ export class BackupStore {
     return work().catch((error: unknown) => Promise.reject(this.#failure(action, error)));
   }
 
-  #failure(action: string, cause: unknown): EnvironmentError {
+  #failure(action: string, cause: unknown): BackupError {
     const reason = printable(truncate(messageOf(cause) || codeOf(cause), CAUSE_LENGTH_MAX));
-    return new EnvironmentError("backup_failed", `cannot ${action}: ${this.location}: ${reason}`);
+    return new BackupError(action, `${this.location}: ${reason}`);
   }
 }
 

@@ -61,17 +61,23 @@ export function operatorAccess(credentials: Credentials, verifiesPeers = false):
   const needsClientTls = user !== undefined && !verifiesPeers && !insecureTransport;
   if (needsClientTls && !verifiesClients) {
     throw new UsageError(
-      `the password of ${JSON.stringify(user.name)} would go to any machine that has a member's address; ` +
-        "verify the members with --cacert (ETCDCTL_CACERT), or accept that with --insecure-transport (ETCDCTL_INSECURE_TRANSPORT=true)",
+      `the password of ${JSON.stringify(user.name)} would go to any machine that has a member's address`,
+      {
+        advice:
+          "verify the members with --cacert (ETCDCTL_CACERT), or accept that with --insecure-transport (ETCDCTL_INSECURE_TRANSPORT=true)",
+      },
     );
   }
   return { user, tls, allowsClient: (url) => !needsClientTls || isSecure(url) };
 }
 
 /** @throws the errors of `clientAccess`. */
-export function clusterAccess(config: NodeConfig, credentials: Credentials): ClusterAccess {
-  const peer = config.peerTls;
-  const hasPeerTls = config.advertisePeerUrls.every(isSecure);
+export function clusterAccess(
+  member: Pick<NodeConfig, "peerTls" | "advertisePeerUrls">,
+  credentials: Credentials,
+): ClusterAccess {
+  const peer = member.peerTls;
+  const hasPeerTls = member.advertisePeerUrls.every(isSecure);
   // The system's authorities do not count, because anybody can get a certificate from them.
   const verifiesPeers = hasPeerTls && peer.trustedCaFile !== "" && !isAutomatic(peer);
   return {
@@ -93,7 +99,7 @@ function userOf({ user, password }: Credentials): ConnectionOptions["user"] {
   if (password !== "") return { name: user, password };
   const [name = "", ...rest] = user.split(":");
   if (rest.length > 0) return { name, password: rest.join(":") };
-  throw new UsageError(`user ${JSON.stringify(user)} has no password; set ETCDCTL_PASSWORD`);
+  throw new UsageError(`user ${JSON.stringify(user)} has no password`, { advice: "set ETCDCTL_PASSWORD" });
 }
 
 const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);

@@ -1,9 +1,6 @@
 /** The requests that a joining machine sends to single members. None of them carries a password. */
 import { once } from "node:events";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { messageOf } from "#lib/errors.ts";
-import { joinHostPort } from "#lib/host-port.ts";
 import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
@@ -11,7 +8,13 @@ import { dial } from "#wire/client/dial.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { isMetricsOf, type PeerTraffic, parsePeerTraffic } from "../rules/peer-traffic.ts";
+import type { AskAgent } from "../ports/network.ts";
+import type { Failure } from "../rules/explain-failure.ts";
+import type { MemberStatus } from "../rules/machine-status.ts";
+import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/peer-traffic.ts";
+import { clockUntil } from "../support/clock-until.ts";
+import { skipSilentAgents } from "../support/skip-silent-agents.ts";
+import { classifyPeerFailure } from "./classify-failure.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
@@ -22,32 +25,31 @@ const DIAL_TIMEOUT_MS = 1000;
 const STAYS_OPEN_MS = 300;
 
 export class PeerProbe {
-  readonly #config: NodeConfig;
   readonly #access: ClusterAccess;
   readonly #options: MemberRequestOptions;
-  readonly #ownUrls: readonly string[];
+  readonly #askAgent: AskAgent | undefined;
 
-  /** @param ownUrls The peer URLs on which this process listens before it is a member. They prove nothing. */
-  constructor(config: NodeConfig, access: ClusterAccess, ownUrls: readonly string[], signal: AbortSignal) {
-    this.#config = config;
+  /** @param askAgent Absent if the members have no agents. */
+  constructor(access: ClusterAccess, signal: AbortSignal, askAgent?: AskAgent) {
     this.#access = access;
     this.#options = { tls: access.peerTls.options, timeoutMs: REQUEST_TIMEOUT_MS, signal };
-    this.#ownUrls = ownUrls;
+    this.#askAgent = askAgent && skipSilentAgents(askAgent, clockUntil(signal));
   }
 
   /** @returns the peer's view of its cluster, or why the request failed. */
-  members(url: string): Promise<RemoteCluster | string> {
-    if (this.#ownUrls.includes(url)) return Promise.resolve(`${url} is this machine`);
+  members(url: string): Promise<RemoteCluster | Failure> {
     if (!this.#access.allowsPeer(url))
-      return Promise.resolve(`${url} has no TLS, unlike this machine's peer URL`);
-    return getMembers(url, this.#options).catch(messageOf);
+      return Promise.resolve({
+        cause: "unreachable",
+        text: `${url} has no TLS, unlike this machine's peer URL`,
+      });
+    return getMembers(url, this.#options).catch(classifyPeerFailure);
   }
 
   /** The views of the peers that answer. */
   async views(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
-    return (await Promise.all(urls.map((url) => this.members(url)))).filter(
-      (view) => typeof view !== "string",
-    );
+    const answers = await Promise.all(urls.map((url) => this.members(url)));
+    return answers.filter((answer) => "members" in answer);
   }
 
   /** @returns also the lists of members with which it answers. */
@@ -55,13 +57,20 @@ export class PeerProbe {
     { peerUrls }: Member,
     clusterId: bigint,
   ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
+    let pauseCheck: Promise<boolean[]> | undefined;
+    const checkPaused = (): Promise<boolean[]> =>
+      (pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url))));
+    // A machine that is off lets both checks time out, so they overlap and end together.
+    const timer = setTimeout(
+      () => void checkPaused().catch(() => undefined),
+      REQUEST_TIMEOUT_MS - DIAL_TIMEOUT_MS,
+    );
     const all = await this.views(peerUrls);
+    clearTimeout(timer);
     // Another cluster may have been given the address of a dead machine.
     const views = all.filter((view) => view.clusterId === clusterId);
     if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", views };
-    const others = peerUrls.filter((url) => !this.#ownUrls.includes(url));
-    const arePaused = others.map(async (url) => (await isListening(url)) && !(await this.#isStranger(url)));
-    return { state: (await Promise.all(arePaused)).includes(true) ? "listening" : "gone", views };
+    return { state: (await checkPaused()).includes(true) ? "listening" : "gone", views };
   }
 
   /** @param revision 0 for the newest. @returns undefined if the member gives no hash, as early releases of etcd 3.4. */
@@ -72,6 +81,10 @@ export class PeerProbe {
   ): Promise<KeyspaceHash | undefined> {
     const options = { ...this.#options, timeoutMs: HASH_TIMEOUT_MS };
     return getHashKv(url, revision, clusterId, options).catch(() => undefined);
+  }
+
+  async #isPaused(url: string): Promise<boolean> {
+    return (await isListening(url)) && !(await this.#isStranger(url));
   }
 
   /** A paused member sends nothing. A foreign certificate, a TLS alert or another protocol come from another program. */
@@ -88,39 +101,37 @@ export class PeerProbe {
     return /^3\.[0-3]\./.test(version?.server ?? "");
   }
 
-  /** By member ID. A member that serves no metrics is absent. */
+  /** By member ID. A member whose counters cannot be read is absent. */
   async traffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
+    // A member that has not published its client URLs serves no metrics yet, not even to its agent.
+    const started = members.filter(({ clientUrls }) => clientUrls.length > 0);
     const all = await Promise.all(
-      members.map(async (member) => [member.id, await this.#trafficOf(member)] as const),
+      started.map(async (member) => [member.id, toPeerTraffic(await this.#readStatus(member))] as const),
     );
     return new Map(all.flatMap(([id, traffic]) => (traffic === undefined ? [] : [[id, traffic]])));
   }
 
-  async #trafficOf(member: Member): Promise<PeerTraffic | undefined> {
-    return parsePeerTraffic((await this.metrics(member)) ?? "", member.id);
+  /** Whether this very member runs, by its agent's word or by its own metrics. */
+  async isServing(member: Member): Promise<boolean> {
+    return (await this.#readStatus(member)) !== undefined;
   }
 
-  /** @returns the member's `/metrics`, if one of its addresses serves them. */
-  async metrics(member: Pick<Member, "id" | "clientUrls">): Promise<string | undefined> {
+  async #readStatus(member: Member): Promise<MemberStatus | undefined> {
+    const status = (await this.#askAgent?.(member))?.member;
+    if (status !== undefined && status.role !== "unknown") return status;
+    // The members of an adopted cluster may have no agents yet.
+    return (await this.#readMetrics(member)) ?? status;
+  }
+
+  async #readMetrics({ id, clientUrls }: Member): Promise<MemberStatus | undefined> {
     const options = { ...this.#options, tls: this.#access.tls.options };
-    const pages = this.#metricsUrls(member).map((url) =>
+    const pages = clientUrls.map((url) =>
       requestMember(url, { method: "GET", path: "/metrics" }, options).then(
-        ({ body }) => (isMetricsOf(body, member.id) ? body : undefined),
+        ({ body }) => parseMemberMetrics(body, id),
         () => undefined,
       ),
     );
     return (await Promise.all(pages)).find((page) => page !== undefined);
-  }
-
-  /** `--listen-client-http-urls` moves the metrics to ports that are not advertised. All machines have the same flags. */
-  #metricsUrls({ clientUrls }: Pick<Member, "clientUrls">): readonly string[] {
-    const { listenClientHttpUrls, listenMetricsUrls } = this.#config;
-    const ports = listenClientHttpUrls.length === 0 ? [] : [...listenClientHttpUrls, ...listenMetricsUrls];
-    const hosts = clientUrls.flatMap((url) => dialTarget(url)?.host ?? []);
-    return [
-      ...clientUrls,
-      ...hosts.flatMap((host) => ports.map(({ scheme, port }) => `${scheme}://${joinHostPort(host, port)}`)),
-    ];
   }
 }
 

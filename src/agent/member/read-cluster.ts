@@ -1,6 +1,7 @@
 /** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
 
 import type { ClusterView } from "#client/signed/next-report.ts";
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -29,7 +30,7 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
     return {
       clusterId: formatId(header.clusterId),
-      members: members.map(reportedMember),
+      members: members.map(toReportedMember),
       isLeader: status === undefined || status.leader === header.memberId,
       leader: status?.leader ? formatId(status.leader) : undefined,
       alarms: status?.errors.flatMap(alarmIn).slice(0, ALARMS_MAX),
@@ -38,18 +39,16 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
     if (!(cause instanceof EtcdError)) throw cause;
     const problem = `cannot read the members from ${member.endpoint}: ${cause.message}`;
     if (cause.outcome === "rejected")
-      throw new RefusedError(
-        "join_denied",
-        `${problem}; set ETCDCTL_USER or ETCDCTL_CERT to any user of the cluster`,
-        { cause },
-      );
+      throw new RefusedError("join_denied", problem, {
+        advice: "set ETCDCTL_USER or ETCDCTL_CERT to any user of the cluster",
+        cause,
+      });
     if (cause.is("learnerUnsupported"))
-      throw new EnvironmentError("learner_not_ready", `${problem}; use a voting member`, { cause });
-    throw new EnvironmentError(
-      "cluster_unavailable",
-      `${problem}; check the URL, the certificates and the cluster's quorum`,
-      { cause },
-    );
+      throw new EnvironmentError("learner_not_ready", problem, { advice: "use a voting member", cause });
+    throw new EnvironmentError("cluster_unavailable", problem, {
+      advice: "check the URL, the certificates and the cluster's quorum",
+      cause,
+    });
   }
 }
 
@@ -70,7 +69,8 @@ function alarmIn(error: string): readonly ReportedAlarm[] {
   return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
 }
 
-function reportedMember({ id, name, peerUrls, clientUrls, isLearner }: rpc.Member): ReportedMember {
+/** Leaves out the URLs that other machines cannot use. */
+export function toReportedMember({ id, name, peerUrls, clientUrls, isLearner }: Member): ReportedMember {
   return {
     id: formatId(id),
     name,

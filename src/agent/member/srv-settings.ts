@@ -25,9 +25,12 @@ export async function srvSettings(
     await systemAddresses(host).catch((cause: unknown) => {
       throw new RefusedError(
         "srv_lookup",
-        `etcd cannot resolve ${host}, and cannot use addresses because ${config.peerTls.certFile} is not valid for this member's; ` +
-          "add each member's IP address to its peer certificate, or forward the zone in this machine's resolver",
-        { cause },
+        `etcd cannot resolve ${host}, and cannot use addresses because ${config.peerTls.certFile} is not valid for this member's`,
+        {
+          advice:
+            "add each member's IP address to its peer certificate, or forward the zone in this machine's resolver",
+          cause,
+        },
       );
     });
   }

@@ -24,7 +24,7 @@ export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remo
 }
 
 export interface DepartureEvents {
-  waits(reason: string): void;
+  waits(reason: EnvironmentError): void;
   elected(member: Member): void;
   removed(member: Member): void;
 }
@@ -60,7 +60,8 @@ export class Departure {
     if (twins.length > 0)
       throw new RefusedError(
         "duplicate_name",
-        `${[member, ...twins].map(labelOf).join(" and ")} have the same name; set --name to one of the IDs`,
+        `${[member, ...twins].map(labelOf).join(" and ")} have the same name`,
+        { advice: "set --name to one of the IDs" },
       );
     await this.#reach({ id: member.id });
     return undefined;
@@ -120,6 +121,6 @@ export class Departure {
   }
 
   #poll<T>(attempt: () => Promise<T>): Promise<T> {
-    return poll(this.#clock, ({ message }) => this.#events.waits(message), attempt);
+    return poll(this.#clock, (error) => this.#events.waits(error), attempt);
   }
 }

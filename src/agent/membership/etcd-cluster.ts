@@ -5,25 +5,16 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { Auth, Cluster } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type ClusterAccess, clusterAccess } from "../member/cluster-access.ts";
-import type { JoinerOptions } from "../member/joiner-options.ts";
-import { PeerProbe } from "../member/peer-probe.ts";
+import type { ClusterAccess } from "../member/cluster-access.ts";
+import type { PeerProbe } from "../member/peer-probe.ts";
+import type { ClusterLocation, OpenCluster } from "../ports/network.ts";
 import { LEFT_KEY } from "../rules/join-record.ts";
-import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
-import { explained } from "./explained.ts";
+import type { Admission, JoinLock, Survey } from "../rules/survey.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";
 import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
 
-export interface ClusterLocation {
-  readonly id: bigint;
-  /** From a signed report, or this machine's own. One running member is enough. */
-  readonly peerUrls: readonly string[];
-  /** Returns the peer URLs of the newest signed report. */
-  readonly listed?: () => Promise<readonly string[]>;
-}
-
-export class EtcdCluster implements RunningCluster {
+export class EtcdCluster implements OpenCluster {
   readonly #location: ClusterLocation;
   readonly #access: ClusterAccess;
   readonly #probe: PeerProbe;
@@ -45,13 +36,6 @@ export class EtcdCluster implements RunningCluster {
     this.#probe = probe;
   }
 
-  /** Finds the cluster through this machine's running member. @throws the errors of `clusterAccess`. */
-  static ofOwnMember({ config, credentials, signal }: JoinerOptions, id: bigint): EtcdCluster {
-    const access = clusterAccess(config, credentials);
-    const probe = new PeerProbe(config, access, [], signal);
-    return new EtcdCluster({ id, peerUrls: config.advertisePeerUrls }, access, probe);
-  }
-
   async survey(): Promise<Survey> {
     const { members, record, alarm } = await this.#read(await this.#connect());
     const probe = this.#probe;
@@ -61,11 +45,12 @@ export class EtcdCluster implements RunningCluster {
     const agreeing = members.filter((_, at) =>
       reach[at]?.views.some((view) => isSame(view.members, members)),
     );
-    const areOld = await Promise.all(agreeing.map((member) => probe.predatesLearners(member)));
+    const [areOld, counted] = await Promise.all([
+      Promise.all(agreeing.map((member) => probe.predatesLearners(member))),
+      probe.traffic(agreeing),
+    ]);
     // A member's own claim to lead is not enough.
-    const traffic = [...(await probe.traffic(agreeing))].filter(
-      ([id, { isLeader }]) => !isLeader || id === this.#leaderId,
-    );
+    const traffic = [...counted].filter(([id, { isLeader }]) => !isLeader || id === this.#leaderId);
     return {
       connection: this.#connections,
       members,
@@ -158,16 +143,19 @@ export class EtcdCluster implements RunningCluster {
       access: this.#access,
       probe: this.#probe,
     };
-    const link = new MemberLink(await explained(undefined, verifyMember(search)));
+    const link = new MemberLink(await verifyMember(search));
     if (this.#isClosed) link.connection.close();
     this.#connections++;
-    [this.#link, this.#firstLeaderId] = [link, undefined];
+    this.#link = link;
+    this.#firstLeaderId = undefined;
     return link;
   }
 
   async #read(link: MemberLink): ReturnType<MemberLink["read"]> {
     const seen = await link.read();
-    [this.#members, this.#leaderId, this.#attempts] = [seen.members, seen.leaderId, 0];
+    this.#members = seen.members;
+    this.#leaderId = seen.leaderId;
+    this.#attempts = 0;
     this.#firstLeaderId ??= seen.leaderId;
     // Up to etcd 3.5.16, a follower forwards a promotion without the credentials. So the next survey seeks the new leader.
     if (seen.leaderId !== this.#firstLeaderId && seen.leaderId !== link.memberId) {

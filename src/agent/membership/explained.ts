@@ -1,5 +1,6 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { classifyClientFailure } from "../member/classify-failure.ts";
 import { explainFailure } from "../rules/explain-failure.ts";
 
 const DENIALS = [
@@ -20,15 +21,13 @@ export async function explained<T>(problem: string | undefined, call: Promise<T>
     if (DENIALS.some((name) => cause.is(name))) {
       const advice =
         "set ETCDCTL_USER and ETCDCTL_PASSWORD, or ETCDCTL_CERT and ETCDCTL_KEY, for a user with the root role";
-      throw new RefusedError(
-        "join_denied",
-        `the cluster denies access to its member API: ${cause.message}; ${advice}`,
-        { cause },
-      );
+      throw new RefusedError("join_denied", `the cluster denies access to its member API: ${cause.message}`, {
+        advice,
+        cause,
+      });
     }
+    if (problem === undefined) throw explainFailure([classifyClientFailure(cause)], { cause });
     const code = cause.is("unhealthy") || cause.is("notEnoughStarted") ? "unhealthy" : "unavailable";
-    const message =
-      problem === undefined ? explainFailure(cause.message).message : `${problem}: ${cause.message}`;
-    throw new EnvironmentError(code, message, { cause });
+    throw new EnvironmentError(code, `${problem}: ${cause.message}`, { cause });
   }
 }

@@ -7,17 +7,17 @@ import { type InitialCluster, initialCluster, memberValue } from "#client/regist
 import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { EnvironmentError, hasCode, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
   type Envelope,
-  isNewer,
   type Report,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
+import type { NonceMark } from "../ports/nonce-mark.ts";
 import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */
@@ -30,13 +30,14 @@ const LOST_FOUNDERS = "; if most founders are lost, get a new join URL with `quo
 export interface TokenState {
   readonly descriptor: (Descriptor & { readonly envelope: Envelope }) | undefined;
   readonly registrations: readonly SignedRegistration[];
-  readonly report: Report | undefined;
 }
 
 export interface FoundingPorts {
-  /** `SignedToken`, with its errors. */
+  /** `TokenReader`, with its errors. */
   readonly token: {
     readonly key: { readonly token: string };
+    /** The newest report so far. */
+    readonly report: Report | undefined;
     /** The pause that the last response asked for. */
     readonly retryAfterMs?: number;
     read(): Promise<TokenState>;
@@ -56,34 +57,26 @@ export interface PeerView {
   readonly members: readonly Pick<Member, "id" | "clientUrls">[];
 }
 
-/** A nonce on this machine's disk. It must be gone once the member has data, because it proves that it never voted. */
-export interface NonceMark {
-  read(): string | undefined;
-  /** Stores a new random nonce durably. */
-  create(): string;
-  remove(): void;
-}
-
 export interface Founder extends Registrant {
+  readonly agentPort?: number | undefined;
   readonly joinOnly: boolean;
 }
 
-export type Beginning =
+export type FoundingResult =
   | { readonly type: "found"; readonly cluster: InitialCluster }
   | { readonly type: "join"; readonly report: Report };
 
 /** `time` is the timestamp for the registration, in milliseconds since 1970. */
 export type FoundingStep =
-  | Beginning
+  | FoundingResult
   | { readonly type: "wait"; readonly reason: string }
   | { readonly type: "register"; readonly reason: string; readonly time: number };
 
 export class Founding {
   readonly #self: Founder;
   readonly #ports: FoundingPorts;
-  /** The newest messages so far, so that the service cannot take one back. */
+  /** The newest descriptor so far, so that the service cannot take it back. */
   #descriptor: TokenState["descriptor"];
-  #report: Report | undefined;
   /** Why this machine is no founder. It stays set, or spare machines would found a cluster after a registry loss. */
   #excluded: string | undefined;
   #registeredAt = Number.POSITIVE_INFINITY;
@@ -97,7 +90,7 @@ export class Founding {
   }
 
   /** Waits, without a time limit, until this machine may found the cluster or knows which one to join. @throws RefusedError */
-  async begin(): Promise<Beginning> {
+  async begin(): Promise<FoundingResult> {
     const { clock, logger, mark } = this.#ports;
     const wait = waitLog(logger, clock.now);
     for (;;) {
@@ -126,19 +119,10 @@ export class Founding {
     }
   }
 
-  /** The newest report so far, after another attempt to read the token. A joining machine does not depend on it. */
-  async reread(): Promise<Report | undefined> {
-    try {
-      this.#remember(await this.#ports.token.read());
-    } catch (error) {
-      if (!isExpected(error)) throw error;
-    }
-    return this.#report;
-  }
-
   async #decide(state: TokenState): Promise<FoundingStep> {
     this.#remember(state);
-    const [descriptor, report] = [this.#descriptor, this.#report];
+    const descriptor = this.#descriptor;
+    const { report } = this.#ports.token;
     const { registrations } = state;
     const nonce = this.#ports.mark.read();
     const isListed = registrations.some((each) => each.nonce === nonce && this.#isTwin(each));
@@ -173,11 +157,14 @@ export class Founding {
       return "the discovery service lists a name or a peer URL twice";
     const cluster = initialCluster(registrations.map(valueFor), token);
     const [clusterId, own] = [foundCluster(cluster.members, token).id, memberId(this.#self.peerUrls, token)];
-    const reported = this.#report === undefined ? [] : [this.#report];
+    const { report } = this.#ports.token;
+    const reported = report === undefined ? [] : [report];
     const probed = await this.#ports.probe.views([
       ...new Set([...urls, ...reported.flatMap(({ members }) => urlsOf(members))]),
     ]);
-    for (const view of [...reported.map(viewOf), ...probed]) {
+    // The agent's other work reads the token too, so a report may have arrived during the probe.
+    const latest = this.#ports.token.report;
+    for (const view of latest === undefined ? probed : [viewOf(latest), ...probed]) {
       if (view.clusterId !== clusterId)
         return `a founder runs in another cluster, ${formatId(view.clusterId)}`;
       // A member publishes its client URLs when it first runs.
@@ -203,10 +190,10 @@ export class Founding {
 
   #register(time: number): Promise<TokenState> {
     const { mark, token } = this.#ports;
-    const { name, peerUrls } = this.#self;
+    const { name, peerUrls, agentPort } = this.#self;
     const nonce = mark.read() ?? mark.create();
     this.#registeredAt = time;
-    return token.post({ purpose: "registration", time, name, peerUrls, nonce });
+    return token.post({ purpose: "registration", time, name, peerUrls, nonce, agentPort });
   }
 
   /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */
@@ -221,10 +208,9 @@ export class Founding {
     }
   }
 
-  #remember({ descriptor, registrations, report }: TokenState): void {
+  #remember({ descriptor, registrations }: TokenState): void {
     if (descriptor !== undefined && descriptor.time >= (this.#descriptor?.time ?? 0))
       this.#descriptor = descriptor;
-    if (report !== undefined && isNewer(report, this.#report)) this.#report = report;
     const state = namesOf(registrations);
     if (state !== this.#change.state || this.#change.atMs === 0)
       this.#change = { state, atMs: this.#ports.clock.now() };
@@ -266,7 +252,7 @@ function reasonToWait(error: unknown): string {
   if (error instanceof EnvironmentError && error.code !== "data_dir") return error.message;
   if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
   // The service gives the same advice for an unknown token.
-  if (messageOf(error).includes("quorate adopt")) return messageOf(error);
+  if (hasCode(error, "token_unknown")) return messageOf(error);
   return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
 }
 

@@ -8,6 +8,7 @@ import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Report } from "#wire/signed/messages.ts";
+import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { votersOf } from "../rules/decide-join.ts";
 import type { Roster } from "../rules/decide-leave.ts";
@@ -43,7 +44,8 @@ export class LeaderCluster implements ShrinkingCluster {
     for (let isSecond = false; ; isSecond = true) {
       if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
       const seen = await this.link.read();
-      [this.#members, this.#leaderId] = [seen.members, seen.leaderId];
+      this.#members = seen.members;
+      this.#leaderId = seen.leaderId;
       if (seen.leaderId === this.link.memberId) return { ...seen, healthy: await this.#healthy() };
       // A lock that was taken through this connection can no longer allow a change.
       this.link.failure = "the leader has changed";
@@ -88,7 +90,13 @@ export class LeaderCluster implements ShrinkingCluster {
     const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#prove(member));
     const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
       const reasons = errors.map(messageOf).join("; ");
-      throw new EnvironmentError("unavailable", `no member that has a leader answers: ${reasons}`);
+      const isLeaderless = errors.some(
+        ({ cause }: Error) => classifyClientFailure(cause).cause === "no-leader",
+      );
+      throw new EnvironmentError(
+        isLeaderless ? "no_leader" : "unavailable",
+        `no member that has a leader answers: ${reasons}`,
+      );
     });
     for (const attempt of attempts) void attempt.then((it) => it === first || this.#drop(it), Boolean);
     this.#link = new MemberLink(first);

@@ -1,20 +1,21 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
-import { existsSync } from "node:fs";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
 import { ADOPT_ADVICE, ClusterFullError, type Registrant } from "#client/registration/rules.ts";
 import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { TokenClient } from "#client/token-client.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { clusterAccess, credentialsIn } from "../member/cluster-access.ts";
-import type { JoinerOptions } from "../member/joiner-options.ts";
+import { mayHaveVoted } from "../member/has-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { waitLog } from "../support/wait-log.ts";
-import type { Explanation, Start } from "./joiner.ts";
+import type { Start } from "./join-cluster.ts";
 
 const RETRY_MS = { min: 1000, max: 30_000 };
 
@@ -23,28 +24,36 @@ type Situation = { readonly reason: string } & (
   | { readonly type: "new" | "full"; readonly cluster: InitialCluster }
 );
 
-/** Has the methods of `Joiner`. */
+export interface BootstrapOptions {
+  readonly config: NodeConfig;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
 export class OpenJoiner {
-  readonly #options: JoinerOptions;
+  readonly #options: BootstrapOptions;
   readonly #self: Registrant;
   readonly #token: TokenClient;
   readonly #probe: PeerProbe;
   readonly #mark: RegistrationMark;
+  /** etcd does not remove the mark, so it must disappear together with the member's data. */
+  readonly #markDir: string;
   readonly #id: bigint;
 
-  constructor(options: JoinerOptions) {
+  constructor(options: BootstrapOptions) {
     const { config, signal } = options;
     checkMemberName(config.name);
     this.#options = options;
     this.#self = { name: config.name, peerUrls: config.advertisePeerUrls };
     this.#token = new TokenClient(config, config.discoveryTls, signal);
-    this.#probe = new PeerProbe(config, clusterAccess(config, credentialsIn({})), [], signal);
+    this.#probe = new PeerProbe(clusterAccess(config, credentialsIn({})), signal);
     this.#id = memberId(config.advertisePeerUrls, this.#token.protocol.token);
-    this.#mark = registrationMark(options.markDir, this.#token.protocol.token, this.#id);
+    this.#markDir = dataPaths(config).member;
+    this.#mark = registrationMark(this.#markDir, this.#token.protocol.token, this.#id);
   }
 
   async prepare(): Promise<Start> {
-    const { logger, markDir, signal } = this.#options;
+    const { logger, signal } = this.#options;
     const wait = waitLog(logger, () => performance.now());
     for (let pauseMs = RETRY_MS.min; ; pauseMs = Math.min(RETRY_MS.max, 2 * pauseMs)) {
       const situation = await this.#situation().catch((error: unknown) => {
@@ -52,17 +61,17 @@ export class OpenJoiner {
         wait(error.message);
         return undefined;
       });
-      if (situation?.type === "full") removeRegistrationMark(markDir);
+      if (situation?.type === "full") removeRegistrationMark(this.#markDir);
       if (situation?.type === "register") return this.#register(situation.isRegistered);
       if (situation !== undefined) return situation;
       await pause(pauseMs, signal);
     }
   }
 
-  async explain(): Promise<Explanation> {
+  /** Changes nothing. @returns the decision and its reason. */
+  async explain(): Promise<string> {
     const { type, reason } = await this.#situation();
-    if (type === "full") return { type, lines: [`do not join: ${reason}`] };
-    return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
+    return `${type === "full" ? "do not join" : "bootstrap a new cluster"}: ${reason}`;
   }
 
   async #situation(): Promise<Situation> {
@@ -77,9 +86,8 @@ export class OpenJoiner {
       const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;
       throw new EnvironmentError("token_behind", problem);
     }
-    // No process removes the mark once etcd runs, but etcd creates its database before it can vote.
-    const database = `${dataPaths(this.#options.config).snapshots}/db`;
-    if (!isRegistered || !this.#mark.exists() || existsSync(database)) return full(cluster);
+    // No process removes the mark once etcd runs.
+    if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config)) return full(cluster);
     const clusterId = foundCluster(cluster.members, cluster.token).id;
     const isAwaited = (await views())
       .filter((view) => view.clusterId === clusterId)
@@ -100,7 +108,7 @@ export class OpenJoiner {
       };
     } catch (error) {
       if (!(error instanceof ClusterFullError)) throw error;
-      removeRegistrationMark(this.#options.markDir);
+      removeRegistrationMark(this.#markDir);
       return full(initialCluster(error.values, protocol.token));
     }
   }

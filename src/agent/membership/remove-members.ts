@@ -7,7 +7,6 @@ import type { Report } from "#wire/signed/messages.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { labelOf } from "../rules/decide-join.ts";
-import { explainFailure } from "../rules/explain-failure.ts";
 import { clockUntil } from "../support/clock-until.ts";
 import { closing } from "../support/closing.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
@@ -31,16 +30,18 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
   const { token, signal, timeoutMs, note } = removal;
   const cluster = new LeaderCluster(removal.report, removal.access);
   const print = (line: string): void => void process.stdout.write(`${printable(line)}\n`);
-  let [reason, hasRemoved] = ["", false];
+  let reason: EnvironmentError | undefined;
+  let hasRemoved = false;
   const events: DepartureEvents = {
-    waits(text) {
-      if (signal.aborted || text === reason) return;
-      reason = text;
-      note(`waiting: ${text}`);
+    waits(error) {
+      if (signal.aborted || error.message === reason?.message) return;
+      reason = error;
+      note(`waiting: ${error.message}`);
     },
     elected: (member) => print(`Moved the leadership to ${labelOf(member)}`),
     removed(member) {
-      [reason, hasRemoved] = ["", true];
+      reason = undefined;
+      hasRemoved = true;
       print(`Removed ${labelOf(member)}`);
     },
   };
@@ -50,19 +51,24 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
     } catch (error) {
       if (!signal.aborted) throw error;
       const advice =
-        explainFailure(reason).cause === "no_leader"
+        reason?.code === "no_leader"
           ? "start the stopped members, or see `quorate docs cluster/lost-quorum`"
-          : "it is safe to repeat the command";
+          : (reason?.advice ?? "it is safe to repeat the command");
       throw new EnvironmentError(
         "timeout",
-        `not finished after ${formatDuration(timeoutMs)}: ${reason || "the members do not answer"}; ${advice}`,
+        `not finished after ${formatDuration(timeoutMs)}: ${reason?.problem ?? "the members do not answer"}`,
+        { advice },
       );
     } finally {
       const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
       if (hasRemoved)
-        await reportCluster({ token, readCluster: read, memory: reportMemory(token.key.token) }).catch(
-          (error: unknown) =>
-            note(`the token lists the change only after the members' next report: ${messageOf(error)}`),
+        await reportCluster({
+          token,
+          readCluster: read,
+          memory: reportMemory(token.key.token),
+          date: Date.now,
+        }).catch((error: unknown) =>
+          note(`the token lists the change only after the members' next report: ${messageOf(error)}`),
         );
     }
   });
@@ -72,5 +78,7 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
 export async function lastReport(token: Reporter["token"]): Promise<Report> {
   const { report } = await token.read();
   if (report !== undefined) return report;
-  throw new RefusedError("incomplete", "the token's cluster has not reported yet; start its founders first");
+  throw new RefusedError("incomplete", "the token's cluster has not reported yet", {
+    advice: "start its founders first",
+  });
 }

@@ -29,6 +29,8 @@ export const SURVEY_VALID_MS = 10_000;
 export const LOCK_TTL_SECONDS = 15;
 /** A machine whose last attempt failed leaves the vacancy to the others for this long. */
 const YIELD_MS = 5000;
+/** A new learner usually catches up within moments, so its first attempts to be promoted follow each other quickly. */
+const PROMOTION = { quickForMs: 5000, pauseMs: 250 };
 
 export type Entry =
   | ({ readonly type: "added" } & Admission)
@@ -65,21 +67,39 @@ export class Replacement {
       const decision = this.#decide(self, seen);
       const { type, reason } = decision;
       if (type === "full") return { type, reason, members: seen.members };
-      if (type !== "wait")
-        return locked(this.#cluster, async (lock) => {
-          self = { ...self, size: await readSize() };
-          return this.#change(self, lock);
-        });
-      wait(reason, decision.leftMs);
-      return undefined;
+      if (type === "wait") {
+        wait(reason, decision.leftMs);
+        if (!(await this.#waitOut(seen, decision.leftMs))) return undefined;
+      }
+      return locked(this.#cluster, async (lock) => {
+        self = { ...self, size: await readSize() };
+        return this.#change(self, lock);
+      });
     });
+  }
+
+  /**
+   * A survey takes seconds while a machine is off. If a member's silence would be long enough before another survey has
+   * ended, this sleeps until then, and the survey under the lock decides. @returns whether the time is up.
+   */
+  async #waitOut({ startMs, endMs }: Observation, leftMs: number | undefined): Promise<boolean> {
+    if (leftMs === undefined) return false;
+    const dueMs = startMs + leftMs;
+    const { now, sleep } = this.#clock;
+    if (dueMs - now() > POLL_MS + (endMs - startMs)) return false;
+    if (dueMs > now()) await sleep(Math.ceil(dueMs - now()));
+    return true;
   }
 
   /** Runs beside the started member until no step of its join is left. */
   async finish(self: Registrant): Promise<void> {
     const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
     const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
-    await poll(this.#clock, ({ message }) => wait(message), attempt);
+    const { now } = this.#clock;
+    const quickUntilMs = now() + PROMOTION.quickForMs;
+    const sleep = (ms: number): Promise<void> =>
+      this.#clock.sleep(now() < quickUntilMs ? PROMOTION.pauseMs : ms);
+    await poll({ now, sleep }, ({ message }) => wait(message), attempt);
   }
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
@@ -155,7 +175,8 @@ export class Replacement {
       if (member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses)))
         throw new EnvironmentError(
           "learner_not_ready",
-          `the keys of learner ${labelOf(member)} differ from the voters'; if that lasts, stop it and move its data directory aside`,
+          `the keys of learner ${labelOf(member)} differ from the voters'`,
+          { advice: "if that lasts, stop it and move its data directory aside" },
         );
       this.#comparedId = member.id;
       await lock.write(record);

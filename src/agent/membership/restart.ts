@@ -6,8 +6,8 @@ import {
   decideRestart,
   hasMoved,
   type RestartDecision,
-  type Returner,
-  refuseCopy,
+  type ReturningMachine,
+  rejectCopy,
   START,
 } from "../rules/decide-restart.ts";
 import { type Observation, observe } from "../rules/liveness.ts";
@@ -23,37 +23,38 @@ const CLAIM_MS = 2 * LOCK_TTL_SECONDS * 1000;
 export interface RestartPorts {
   readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
   /** The members as the first peer of a cluster lists them. It needs no quorum and no login, and so proves nothing. */
-  readonly glance: (clusterId: bigint) => Promise<readonly Member[] | undefined>;
-  /** Whether the member's own metrics are served at its client URLs. */
+  readonly listMembers: (clusterId: bigint) => Promise<readonly Member[] | undefined>;
+  /** Whether this very member runs at its listed address. */
   readonly isServing: (member: Member) => Promise<boolean>;
   readonly clock: JoinClock;
 }
 
 export class Restart {
-  readonly #self: Returner;
+  readonly #self: ReturningMachine;
   readonly #ports: RestartPorts;
 
-  constructor(self: Returner, ports: RestartPorts) {
+  constructor(self: ReturningMachine, ports: RestartPorts) {
     this.#self = self;
     this.#ports = ports;
   }
 
   /** @param isDry Takes no lock. @throws the errors of RunningCluster, if it denies access or fails after a survey. */
   async decide(isDry = false): Promise<RestartDecision> {
-    const [self, { glance, isServing }] = [this.#self, this.#ports];
+    const self = this.#self;
+    const { listMembers, isServing } = this.#ports;
     const { data } = self;
     if (data.type === "damaged") return decideRestart(self, await this.#observe());
-    const members = await glance(data.clusterId);
+    const members = await listMembers(data.clusterId);
     if (data.clusterId !== self.clusterId) {
       // A running cluster may need this member, whatever the join URL says.
-      if (members !== undefined || (await glance(self.clusterId)) === undefined) return START;
+      if (members !== undefined || (await listMembers(self.clusterId)) === undefined) return START;
       return decideRestart(self, await this.#observe());
     }
     const own = members?.find(({ id }) => id === data.nodeId);
     if (members === undefined || (own !== undefined && !hasMoved(own, self))) return START;
-    if (own !== undefined && (await isServing(own))) return refuseCopy(own);
+    if (own !== undefined && (await isServing(own))) return rejectCopy(own);
     const first = await this.#observe();
-    if (first === undefined) return decideRestart(self, first);
+    if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
     if (!first.members.some(({ id }) => id === data.nodeId))
       return decideRestart({ ...self, hasLeft: await this.#ports.cluster.hasLeft(data.nodeId) }, first);
     return this.#takeOver(isDry ? undefined : await this.#claim());

@@ -1,13 +1,14 @@
 /** Finds the one member that gets a joining machine's password and changes (docs/internals/replacement.md, "Trust"). */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "#etcd/members/member.ts";
-import { messageOf } from "#lib/errors.ts";
-import { unavailable } from "#wire/etcd/etcd-error.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { labelOf, votersOf } from "../rules/decide-join.ts";
+import { explainFailure, type Failure } from "../rules/explain-failure.ts";
 
 /** Further URLs in a list are not contacted. */
 const URLS_MAX = 64;
@@ -27,9 +28,9 @@ export interface Search {
 }
 
 /** By peer URL: the members that it lists, or why it does not count. */
-type Views = Map<string, readonly Member[] | string>;
+type Views = Map<string, readonly Member[] | Failure>;
 
-/** Prefers the leader. Sends no password. @throws EtcdError */
+/** Prefers the leader. Sends no password. @throws the EnvironmentError of `explainFailure`. */
 export async function verifyMember(search: Search): Promise<MemberConnection> {
   const { clusterId, access } = search;
   const views: Views = new Map();
@@ -37,11 +38,11 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
   const members = await agreedMembers(search, search.peerUrls, views);
   const current = await agreedMembers(search, peerUrlsOf(members), views);
   const agreeing = current.filter(({ peerUrls }) => peerUrls.some((url) => isSame(views.get(url), current)));
-  const failures: string[] = [];
+  const failures: Failure[] = [];
   for (const { id: memberId, clientUrls } of await candidatesAmong(agreeing, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
-        failures.push(`${url} has no TLS for the password`);
+        failures.push({ cause: "unreachable", text: `${url} has no TLS for the password` });
         continue;
       }
       const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
@@ -50,15 +51,25 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
         return connection;
       } catch (error) {
         connection.close();
-        failures.push(`${url}: ${messageOf(error)}`);
+        failures.push(classifyClientFailure(error, url));
       }
     }
   }
   // After a restart without a quorum, etcd does not even say that it has no leader.
-  const [answering, voters] = [votersOf({ members: agreeing }).length, votersOf({ members: current }).length];
-  if (answering <= voters / 2)
-    failures.unshift(`only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`);
-  return fail(failures.join("; ") || "no voting member that answers has published its client URLs");
+  const answering = votersOf({ members: agreeing }).length;
+  const voters = votersOf({ members: current }).length;
+  if (answering <= voters / 2) {
+    const text = `only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`;
+    const rejections = listFailures(views).filter(({ cause }) => cause === "peer-certificate");
+    failures.unshift({ cause: "minority", text }, ...rejections);
+  }
+  if (failures.length === 0) fail("no voting member that answers has published its client URLs");
+  throw explainFailure(failures);
+}
+
+/** Sorted, so that the same failures give the same log line. */
+function listFailures(views: Views): readonly Failure[] {
+  return [...views.values()].filter((view) => "cause" in view).toSorted((a, b) => (a.text < b.text ? -1 : 1));
 }
 
 /** @returns the list that more than half of the answering members have. */
@@ -68,18 +79,19 @@ async function agreedMembers(
   views: Views,
 ): Promise<readonly Member[]> {
   const urls = [...new Set(peerUrls)].slice(0, URLS_MAX);
-  const ask = async (url: string): Promise<readonly Member[] | string> => {
+  const ask = async (url: string): Promise<readonly Member[] | Failure> => {
     const view = await probe.members(url);
-    if (typeof view === "string") return view;
+    if ("cause" in view) return view;
     if (view.clusterId === clusterId) return view.members;
-    return `${url} belongs to cluster ${formatId(view.clusterId)}, not to the token's cluster ${formatId(clusterId)}`;
+    const text = `${url} belongs to cluster ${formatId(view.clusterId)}, not to the token's cluster ${formatId(clusterId)}`;
+    return { cause: "other-cluster", text };
   };
   await Promise.all(urls.map(async (url) => views.set(url, views.get(url) ?? (await ask(url)))));
   const answers = urls.flatMap((url) => {
     const list = views.get(url);
-    return typeof list === "object" ? [{ url, list }] : [];
+    return list === undefined || "cause" in list ? [] : [{ url, list }];
   });
-  if (answers.length === 0) fail(urls.map((url) => views.get(url) as string).join("; "));
+  if (answers.length === 0) throw explainFailure(listFailures(views));
   // A member with several peer URLs has one vote.
   const known = answers.flatMap(({ list }) => list);
   const areTwins = (...both: string[]): boolean =>
@@ -94,7 +106,8 @@ async function agreedMembers(
   return (
     winner?.list ??
     fail(
-      `${votes.map(({ url }) => url).join(" and ")} disagree about the members; if that lasts, stop the one that is no longer a member`,
+      `${votes.map(({ url }) => url).join(" and ")} disagree about the members`,
+      "if that lasts, stop the one that is no longer a member",
     )
   );
 }
@@ -124,7 +137,10 @@ async function candidatesAmong(members: readonly Member[], search: Search): Prom
     if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
     // Followers hear only from the leader, so they cannot vouch for each other.
     if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
-      fail(`the leader's /metrics are unavailable to vouch for ${voters.map(labelOf).join(" or ")}`);
+      fail(
+        `the leader's /metrics are unavailable to vouch for ${voters.map(labelOf).join(" or ")}`,
+        "open the agent's port between the machines, or the client port if the leader has no agent",
+      );
     if (isOver) fail(`no other member hears from ${voters.map(labelOf).join(" or ")}`);
     await sleep(HEARING.pauseMs);
     now = await search.probe.traffic(members);
@@ -132,8 +148,8 @@ async function candidatesAmong(members: readonly Member[], search: Search): Prom
 }
 
 /** Whether a peer's answer is this list of members, in any order. */
-export function isSame(view: readonly Member[] | string | undefined, members: readonly Member[]): boolean {
-  return typeof view === "object" && fingerprint(view) === fingerprint(members);
+export function isSame(view: readonly Member[] | Failure | undefined, members: readonly Member[]): boolean {
+  return view !== undefined && !("cause" in view) && fingerprint(view) === fingerprint(members);
 }
 
 function fingerprint(members: readonly Member[]): string {
@@ -152,6 +168,6 @@ export function peerUrlsOf(members: readonly Pick<Member, "peerUrls">[]): readon
   return members.flatMap(({ peerUrls }) => peerUrls);
 }
 
-function fail(message: string): never {
-  throw unavailable(message);
+function fail(reason: string, advice?: string): never {
+  throw new EnvironmentError("unavailable", `cannot reach the cluster: ${reason}`, { advice });
 }

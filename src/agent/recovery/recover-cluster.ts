@@ -1,215 +1,214 @@
 /**
- * The operator's part in a recovery (docs/internals/recovery.md). It only posts a roll call and an order, so it can be
- * interrupted at any point. Pure: the simulator runs it against a service that lies.
+ * The operator's part in `quorate recover` and `quorate restore` (docs/internals/recovery.md): it finds and asks the
+ * machines, shows the plan, hands it to the chosen machine, and watches. It stores nothing. The simulator runs it too.
  */
-import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
-import {
-  type Descriptor,
-  isNewer,
-  isValidAt,
-  type Message,
-  type Offer,
-  type RecoveryOrder,
-  type Report,
-  type RollCall,
-  type TokenSettings,
-} from "#wire/signed/messages.ts";
-import { describeOffers, namesOf, planRecovery, type RecoveryPlan } from "../rules/plan-recovery.ts";
-import type { JoinClock } from "../support/wait-log.ts";
-import { QUIET_READ_MS } from "./standby.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError, hasCode, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { NoAnswerError } from "../ports/agent-api.ts";
+import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
+import { createOrder, type FullPlan } from "../rules/confirm-plan.ts";
+import { hasLeader } from "../rules/machine-status.ts";
+import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
+import { planRecovery, type RecoveryDecision } from "../rules/plan-recovery.ts";
+import { formatCommand, formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
+import type { SilentMember } from "../rules/silent-members.ts";
+import { findMachines, type Hints } from "./find-machines.ts";
+import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
+import { formatPlan, formatSources, joinNames, listWarnings } from "./format-plan.ts";
 
-const POLL_MS = 1000;
-/** Every machine that reaches the service answers a roll call within this time. */
-export const ANSWER_MS = QUIET_READ_MS + 10_000;
-/** The command ends if the machines make no progress for this long. They continue without it. */
-const STALL_MS = 180_000;
-/** A destination may never answer. After this long, the plan uses the data that has been offered. */
-const SEARCH_MS = 600_000;
+const POLL_MS = 500;
+const LOST_TOKEN_ADVICE =
+  "check the join URL; if the service has lost the token, add --size to create it again, or name the machines with --machine";
 
-interface TokenState {
-  readonly report: Report | undefined;
-  readonly recovery?: readonly Message[];
-}
-
-export interface RecoveryPorts {
-  /** `SignedToken`, with its errors. */
-  readonly token: {
-    read(): Promise<TokenState>;
-    post(
-      message: Omit<Descriptor, "token"> | Omit<RollCall, "token"> | Omit<RecoveryOrder, "token">,
-    ): Promise<unknown>;
-    checkClock(): void;
-  };
-  readonly clock: JoinClock & { readonly date: () => number };
-  /** How long the machines get to answer. */
+export interface RecoveryPorts extends FollowPorts {
+  readonly readHints: () => Promise<Hints>;
+  /** The local socket, and `--machine`. */
+  readonly addresses: readonly string[];
+  /** 32 random hex digits. */
+  readonly attemptId: string;
+  /** How long to keep asking while no machine has any data, or while a quorum is claimed that no majority confirms. */
   readonly waitMs: number;
-  /** Creates the token again if the service has lost it. */
-  readonly settings: TokenSettings | undefined;
-  readonly print: (line: string) => void;
+  /** Resolves to whether the operator has typed this member's name. */
+  readonly confirmGone: (member: SilentMember) => Promise<boolean>;
   /** Rejects unless the operator accepts the plan that was printed. */
-  readonly confirm: () => Promise<void>;
+  readonly confirmPlan: (plan: FullPlan) => Promise<void>;
+  /** Called once the recovery would go on without this command. */
+  readonly onHandover: (machine: string) => void;
 }
 
-export class Recovery {
-  readonly #ports: RecoveryPorts;
-  #report: Report | undefined;
-  #messages: readonly Message[] = [];
-  #offers: readonly Offer[] = [];
-  #progress = { line: "", signOfLife: 0, atMs: 0 };
+/** The command cannot go on until the operator has followed the advice. */
+export class RecoveryBlockedError extends RefusedError {
+  readonly decision: RecoveryDecision;
 
-  constructor(ports: RecoveryPorts) {
-    this.#ports = ports;
+  constructor(decision: RecoveryDecision, problem: string, advice: string | undefined) {
+    super("not_recovered", problem, { advice });
+    this.decision = decision;
+  }
+}
+
+/** Resolves once the cluster serves. @throws RefusedError not_recovered, EnvironmentError timeout, or the signal's reason. */
+export async function recoverCluster(
+  ports: RecoveryPorts,
+  wanted: Omit<RecoveryRequest, "report">,
+): Promise<void> {
+  const { print, clock } = ports;
+  const { decision, survey, request, hints } = await planWhenSettled(ports, wanted);
+  const { machines } = survey;
+  const missing = decision.silent.map(({ label }) => label);
+  if (decision.type === "healthy") return reportHealthy(ports, decision.machine, machines);
+  if (decision.type === "under-way") {
+    const { attempt } = decision;
+    const running = `${attempt.chosen.name} is already running \`quorate ${attempt.command}\``;
+    if (attempt.command !== formatCommand(request))
+      throw new RecoveryBlockedError(decision, running, "wait until `quorate status` shows its result");
+    print(`${running}, so this command only watches.`);
+    const chosen = must(
+      machines.find(({ driving }) => driving?.id === attempt.id),
+      () => "an attempt under way has a driver",
+    );
+    ports.onHandover(chosen.name);
+    await followAttempt(ports, chosen, attempt);
+    return followGrowth(ports, chosen, machines, missing);
   }
 
-  /**
-   * Resolves once the new cluster runs, and the machines that have answered have joined it or stopped making progress.
-   * @throws RefusedError not_recovered, or the token's errors; EnvironmentError timeout.
-   */
-  async run(): Promise<void> {
-    await this.#read().catch((error: unknown) => this.#createAgain(error));
-    this.#ports.token.checkClock();
-    let generation: number | undefined;
-    while (generation === undefined) generation = await this.#order();
-    await this.#follow(generation);
-  }
+  const warnings = [
+    ...(hints.error === undefined
+      ? []
+      : [`The discovery service could not say which machines there are: ${toProblem(hints.error).problem}.`]),
+    ...listWarnings(decision, survey, request, hints.report, clock.date()),
+  ];
+  const printBlock = (lines: readonly string[]): void => {
+    if (lines.length > 0) for (const line of [...lines, ""]) print(line);
+  };
+  printBlock(formatSources(decision, survey, ports.addresses, clock.date()));
+  printBlock(warnings.map((warning) => `Warning: ${warning}`));
+  if (decision.type === "no-answer" && hasCode(hints.error, "token_unknown"))
+    throw new RecoveryBlockedError(decision, decision.problem, LOST_TOKEN_ADVICE);
+  if (decision.type !== "plan") throw new RecoveryBlockedError(decision, decision.problem, decision.advice);
+  printBlock(formatPlan(decision, survey, request, clock.date()));
 
-  /**
-   * Calls the roll, and follows a later roll call or order of another operator.
-   * @returns the generation that a machine has begun, or undefined if another generation has ended the roll call.
-   */
-  async #order(): Promise<number | undefined> {
-    const { clock, print, token, waitMs } = this.#ports;
-    const before = this.#report?.generation;
-    let call = Math.max(clock.date(), (this.#call?.time ?? 0) + 1);
-    await token.post({ purpose: "rollCall", time: call });
-    let [sinceMs, accepted, expected] = [clock.now(), "", Number.POSITIVE_INFINITY];
-    for (; ; await this.#poll()) {
-      const report = this.#report;
-      // A survivor can bring back an earlier generation's report, which the service has lost.
-      if (report?.generation !== before)
-        return report?.replaces !== undefined && report.generation >= expected
-          ? report.generation
-          : undefined;
-      const shown = this.#call;
-      if (shown !== undefined && shown.time > call) [call, sinceMs] = [shown.time, clock.now()];
-      if (shown?.time === call && !isValidAt(shown, clock.date()))
-        refuse("the roll call has expired; run the command again");
-      const offers = this.#messages
-        .filter((each) => each.purpose === "offer")
-        .filter((each) => each.call === call);
-      const anyOrder = this.#messages.find((each) => each.purpose === "order");
-      const order = anyOrder?.call === call ? anyOrder : undefined;
-      if (anyOrder !== undefined && anyOrder.generation > (before ?? 0)) expected = anyOrder.generation;
-      const chosen = offers.find(({ machine, state }) => state === "restoring" || machine === order?.machine);
-      this.#offers = offers;
-      if (chosen?.state === "failed")
-        refuse(`${chosen.name} has given up: ${chosen.problem}; no data was changed`);
-      if (chosen?.state === "restoring")
-        this.#await(`waiting for ${chosen.name} to prepare the data`, chosen.time);
-      else if (chosen !== undefined) this.#await(`waiting for ${chosen.name} to begin`);
-      if (chosen !== undefined) continue;
-      const hasData = offers.some(({ source }) => source !== undefined);
-      const isOver = clock.now() - sinceMs >= (hasData ? waitMs : Math.max(waitMs, ANSWER_MS));
-      const answers = hasData && clock.now() - sinceMs >= SEARCH_MS ? offers.map(withoutSearch) : offers;
-      const decision = planRecovery(report, answers, isOver);
-      const busy = offers.filter(({ state }) => state === "searching").map(({ time }) => time);
-      if (decision.type === "wait" && !isOver) this.#show(decision.reason);
-      else if (decision.type === "wait") this.#await(decision.reason, Math.min(...busy));
-      else if (decision.type === "recover" && keyOf(decision) === accepted)
-        await token.post({ ...decision.order, call, time: this.#orderTime() }).catch(ignoreOutage);
-      else {
-        for (const line of describeOffers(report, answers)) print(line);
-        if (decision.type !== "recover") refuse(decision.reason);
-        for (const line of decision.summary) print(line);
-        // The offers are read again, because they may change while the operator decides.
-        await this.#ports.confirm();
-        [accepted, expected] = [keyOf(decision), decision.order.generation];
-      }
-    }
+  const gone = await confirmGone(ports, decision, request);
+  await ports.confirmPlan(decision);
+  const chosen = decision.source.machine;
+  const order = createOrder(ports.attemptId, decision, survey, { ...request, gone });
+  ports.onHandover(chosen.name);
+  try {
+    await ports.network.connect(chosen.address, ports.signal).recover(order);
+  } catch (error) {
+    // The order may have arrived, and the machine's status says whether it has.
+    if (!(error instanceof NoAnswerError)) throw error;
   }
-
-  async #follow(generation: number): Promise<void> {
-    const { print } = this.#ports;
-    for (; this.#report !== undefined; await this.#poll()) {
-      const { clusterId, members, size } = this.#report;
-      const voters = members.filter(({ isLearner, clientUrls }) => !isLearner && clientUrls.length > 0);
-      if (voters.length === 0) this.#await(`waiting for ${namesOf(members)} to start cluster ${clusterId}`);
-      else this.#show(`${voters.length} of ${size} members vote: ${namesOf(voters)}`);
-      const isDone = voters.length >= Math.min(size, this.#offers.length) || this.#isStalled();
-      if (voters.length === 0 || !isDone) continue;
-      const rest = voters.length < size ? ` Start ${size - voters.length} more with the usual command.` : "";
-      return print(`Recovered: cluster ${clusterId}, generation ${generation}, accepts writes.${rest}`);
-    }
+  const clusterId = formatId(foundCluster(new Map([[chosen.name, chosen.peerUrls]]), order.id).id);
+  try {
+    await followAttempt(ports, chosen, { id: order.id, clusterId });
+  } catch (error) {
+    throw request.time === "latest" ? adviseExactTime(error, decision) : error;
   }
+  return followGrowth(ports, chosen, machines, missing);
+}
 
-  async #createAgain(error: unknown): Promise<void> {
-    const { clock, settings, token } = this.#ports;
-    if (!hasCode(error, "token_unknown")) throw error;
-    if (settings === undefined)
-      refuse(
-        "the discovery service does not know the token; check the join URL, or add --size to create the token again",
-      );
-    token.checkClock();
-    await token.post({ purpose: "descriptor", ...settings, time: clock.date(), foundUntil: 0 });
-  }
+/** The attempt may have backed up the present state, and the same command would then restore the very mistake. */
+function adviseExactTime(cause: unknown, { backsUp, source: { backup } }: FullPlan): unknown {
+  if (!isExpected(cause) || !backsUp || backup === undefined) return cause;
+  const advice = `${cause.advice}; to repeat this restore, use --time ${formatTime(backup.time)}, because the latest backup may now hold the present state`;
+  const Kind = cause instanceof RefusedError ? RefusedError : EnvironmentError;
+  return new Kind(cause.code, cause.problem, { advice, cause });
+}
 
-  async #poll(): Promise<void> {
-    await this.#ports.clock.sleep(POLL_MS);
-    await this.#read().catch((error: unknown) => {
-      ignoreOutage(error);
-      if (this.#isStalled()) throw error;
+async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryRequest, "report">) {
+  const { network, addresses, clock, signal } = ports;
+  for (const sinceMs = clock.now(); ; await clock.sleep(POLL_MS)) {
+    const hints = await ports.readHints();
+    const query = { origin: wanted.origin, reusesListing: false };
+    const survey = await findMachines({
+      network,
+      addresses,
+      contacts: hints.contacts,
+      query,
+      date: clock.date,
+      signal,
     });
-  }
-
-  async #read(): Promise<void> {
-    const { report, recovery = [] } = await this.#ports.token.read();
-    if (report !== undefined && isNewer(report, this.#report)) this.#report = report;
-    this.#messages = recovery;
-  }
-
-  #orderTime(): number {
-    const earlier = this.#messages.find((each) => each.purpose === "order");
-    return Math.max(this.#ports.clock.date(), (earlier?.time ?? 0) + 1);
-  }
-
-  get #call(): RollCall | undefined {
-    return this.#messages.find((each) => each.purpose === "rollCall");
-  }
-
-  /** @param signOfLife Restarts the time limit if it rises. */
-  #show(line: string, signOfLife = 0): void {
-    const last = this.#progress;
-    if (line !== last.line) this.#ports.print(line);
-    if (line !== last.line || signOfLife > last.signOfLife)
-      this.#progress = { line, signOfLife, atMs: this.#ports.clock.now() };
-  }
-
-  /** Shows a step that must not last long. */
-  #await(line: string, signOfLife?: number): void {
-    this.#show(line, signOfLife);
-    if (this.#isStalled())
-      throw new EnvironmentError(
-        "timeout",
-        `stopped ${line}; read that machine's log, and run the command again if the machine is lost`,
-      );
-  }
-
-  #isStalled(): boolean {
-    return this.#ports.clock.now() - this.#progress.atMs >= STALL_MS;
+    const { report } = hints;
+    const request: RecoveryRequest = {
+      ...wanted,
+      report: report && {
+        clusterId: report.clusterId,
+        members: report.members,
+        generation: report.generation,
+        size: report.size,
+        replaces: report.replaces,
+      },
+    };
+    const decision = planRecovery(survey, request);
+    if (clock.now() - sinceMs >= choosePatienceMs(decision, survey, request, ports.waitMs))
+      return { decision, survey, request, hints };
   }
 }
 
-const keyOf = ({ order }: RecoveryPlan): string => `${order.machine} ${order.revision}`;
-
-function withoutSearch(offer: Offer): Offer {
-  if (offer.state !== "searching") return offer;
-  return { ...offer, state: "ready", problem: "it has not finished checking the backups" };
+/** A member notices the loss of its quorum only after an election timeout, and an election looks like such a loss. */
+function choosePatienceMs(
+  decision: RecoveryDecision,
+  { machines }: MachineSurvey,
+  { time, from }: RecoveryRequest,
+  waitMs: number,
+): number {
+  const isMajority = (
+    { data }: AnsweringMachine,
+    counts: (machine: AnsweringMachine) => boolean,
+  ): boolean => {
+    const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+    const up = voters.filter(
+      ({ id }) =>
+        machines.some((each) => each.data?.memberId === id && counts(each)) ||
+        decision.silent.some((each) => each.id === id && each.peer?.type === "member" && each.mayRun),
+    );
+    return up.length > voters.length / 2;
+  };
+  if (decision.type === "healthy")
+    return isMajority(decision.machine, ({ member }) => hasLeader(member))
+      ? 0
+      : Math.max(waitMs, ELECTION_MS);
+  // Machines that have just started need a moment to announce themselves.
+  if (decision.type === "no-answer" || (decision.type === "no-source" && decision.sources.length === 0))
+    return waitMs;
+  if (decision.type !== "plan" || time !== undefined || from !== undefined) return 0;
+  const mayVote = (machine: AnsweringMachine): boolean =>
+    (machine.member !== undefined || machine.activity.type === "starting") && !isAtNewAddress(machine);
+  return isMajority(decision.source.machine, mayVote) ? ELECTION_MS : 0;
 }
 
-function ignoreOutage(error: unknown): void {
-  if (!(error instanceof EnvironmentError)) throw error;
+async function reportHealthy(
+  ports: RecoveryPorts,
+  machine: AnsweringMachine,
+  machines: readonly AnsweringMachine[],
+): Promise<void> {
+  const { name, data, lineage, size = 0 } = machine;
+  ports.print(
+    `Nothing to recover: ${name} has a quorum in cluster ${data?.clusterId}. See \`quorate status\`, or go back to a backup with \`quorate restore\`.`,
+  );
+  const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  // An earlier command may have been interrupted while the machines were joining.
+  if (lineage?.clusterId === data?.clusterId && voters.length < size)
+    await followGrowth(ports, machine, machines, []);
 }
 
-function refuse(message: string): never {
-  throw new RefusedError("not_recovered", message);
+/** `--yes` never stands for this, because only the operator can know that a silent machine is off. */
+async function confirmGone(
+  ports: RecoveryPorts,
+  plan: FullPlan,
+  request: RecoveryRequest,
+): Promise<readonly string[]> {
+  const names = plan.unconfirmed.map(({ label }) => label);
+  const gone = [...request.gone, ...names];
+  for (const member of plan.unconfirmed) {
+    if (await ports.confirmGone(member)) continue;
+    throw new RecoveryBlockedError(
+      plan,
+      `${joinNames(names)} did not answer, and could go on as a second cluster`,
+      `bring them back, or make sure that they are switched off and add --gone ${gone.toSorted().join(",")}`,
+    );
+  }
+  return gone;
 }

@@ -1,51 +1,69 @@
 /** Names the reason why a machine cannot use a cluster's member API, because each has another remedy. Pure. */
+import { EnvironmentError } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const LOCAL_URL = /^https?:\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 export const ADVERTISE_ADVICE = "set --advertise-client-urls on each member to its own address";
 
-/** The first match counts. The failures of all members are in one text, and any of them may be a stranger's. */
-const CAUSES = [
+/** The first match counts. A rejected certificate also makes members look silent, so it comes before `minority`. */
+const EXPLANATIONS = [
   {
+    cause: "no-leader",
     code: "no_leader",
-    pattern: /no leader|voting members answers?/,
     problem: "the cluster has no leader",
     advice: "start its stopped members, or see `quorate docs cluster/lost-quorum`",
   },
   {
-    code: "bad_certificate",
-    pattern: /\/members: [^;]*(?:x509|tls): /,
+    cause: "peer-certificate",
+    code: "certificate_rejected",
     problem: "a peer certificate is not accepted",
-    advice: "check --peer-trusted-ca-file and --peer-cert-file, which must be from the cluster's CA",
+    advice:
+      "check --peer-trusted-ca-file and --peer-cert-file, which must be from the cluster's CA and must not have expired",
   },
   {
-    code: "bad_certificate",
-    pattern: /(?:x509|tls): | certificate/,
+    cause: "client-certificate",
+    code: "certificate_rejected",
     problem: "a certificate for the member API is missing or not accepted",
     advice: "set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY on every machine, as for etcdctl",
   },
   {
+    cause: "minority",
+    code: "no_leader",
+    problem: "the cluster has no leader that this machine can reach",
+    advice: "start its stopped members, or run `quorate status` to see what they need",
+  },
+  {
+    cause: "other-cluster",
     code: "other_cluster",
-    pattern: /belongs to cluster/,
     problem: "another cluster runs at the reported addresses",
     advice:
       'check the join URL, or run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes` if that cluster has replaced the token\'s',
   },
   {
+    cause: "wrong-address",
     code: "wrong_address",
-    pattern: /it answers as|\/\/(?:0\.0\.0\.0|\[::\]):/,
     problem: "the members' client URLs do not lead to them",
     advice: ADVERTISE_ADVICE,
   },
 ] as const;
 
-export type FailureCause = (typeof CAUSES)[number]["code"] | "unreachable";
+/** One failed request or check. */
+export interface Failure {
+  readonly cause: (typeof EXPLANATIONS)[number]["cause"] | "unreachable";
+  /** For a person. It may quote a stranger's response. */
+  readonly text: string;
+}
 
-/** @param failure The message of a failed verification or survey. */
-export function explainFailure(failure: string): { readonly cause: FailureCause; readonly message: string } {
-  const found = CAUSES.find(({ pattern }) => pattern.test(failure));
-  if (found === undefined) return { cause: "unreachable", message: `cannot reach the cluster: ${failure}` };
-  return { cause: found.code, message: `${found.problem}: ${failure}; ${found.advice}` };
+/** @returns an error that shows all the failures, with the code and the advice of the most telling one. */
+export function explainFailure(failures: readonly Failure[], options?: ErrorOptions): EnvironmentError {
+  const details = failures.map(({ text }) => text).join("; ");
+  const found = EXPLANATIONS.find(({ cause }) => failures.some((failure) => failure.cause === cause));
+  if (found === undefined)
+    return new EnvironmentError("unavailable", `cannot reach the cluster: ${details}`, options);
+  return new EnvironmentError(found.code, `${found.problem}: ${details}`, {
+    ...options,
+    advice: found.advice,
+  });
 }
 
 /** Whether a member that other machines reach as a peer offers them no client URL. */

@@ -36,3 +36,11 @@ export function parseJoinRecord(text: string): JoinRecord | undefined {
 export function withLeft(value: string, id: bigint): string {
   return [...new Set([...value.split(" ").filter(Boolean), formatId(id)])].slice(-LEFT_MAX).join(" ");
 }
+
+/** Returns the IDs in the value of LEFT_KEY. An application can write that key too, so anything else is ignored. */
+export function parseLeft(value: string): string[] {
+  return value
+    .split(" ")
+    .filter((id) => /^[1-9a-f][0-9a-f]{0,15}$/.test(id))
+    .slice(-LEFT_MAX);
+}

@@ -1,7 +1,13 @@
 /**
- * Reads from a member's `/metrics` how much it has heard from each peer. Pure. See docs/internals/replacement.md for
+ * Reads from a member's `/metrics` its role, and how much it has heard from each peer. Pure.
+ * See docs/internals/replacement.md for
  * why `etcd_network_active_peers` is not used. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
+import type { MemberStatus } from "./machine-status.ts";
+
+/** A page has up to 200 KB and is read every few seconds, so it is searched only once. */
+const WANTED_LINES =
+  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals)|mvcc_db|debugging_mvcc_current|network_peer_(?:received|sent)).*/g;
 
 export interface PeerTraffic {
   readonly isLeader: boolean;
@@ -10,22 +16,47 @@ export interface PeerTraffic {
   readonly sendFailures: ReadonlyMap<bigint, number>;
 }
 
-/** @returns undefined unless the text is the metrics of the member `id`. */
-export function parsePeerTraffic(metrics: string, id: bigint): PeerTraffic | undefined {
-  if (!isMetricsOf(metrics, id)) return undefined;
+/** @returns undefined unless the text is the metrics of the member `id`. A load balancer may serve another member's. */
+export function parseMemberMetrics(page: string, id: bigint): MemberStatus | undefined {
+  const metrics = `\n${page}`.match(WANTED_LINES)?.join("") ?? "";
+  if (!(id.toString(16) in readSeries(metrics, "etcd_server_id", "server_id"))) return undefined;
+  const otherRole = readGauge(metrics, "etcd_server_has_leader") === 1 ? "follower" : "no-leader";
   return {
-    isLeader: /^etcd_server_is_leader 1$/m.test(metrics),
-    receivedBytes: seriesOf(metrics, "etcd_network_peer_received_bytes_total", "From"),
-    sendFailures: seriesOf(metrics, "etcd_network_peer_sent_failures_total", "To"),
+    role: readGauge(metrics, "etcd_server_is_leader") === 1 ? "leader" : otherRole,
+    version: /^etcd_server_version\{server_version="([\w.+-]{1,32})"\} 1$/m.exec(metrics)?.[1],
+    dbBytes: readGauge(metrics, "etcd_mvcc_db_total_size_in_bytes"),
+    revision: readGauge(metrics, "etcd_debugging_mvcc_current_revision"),
+    appliedIndex: readGauge(metrics, "etcd_server_proposals_applied_total"),
+    traffic: {
+      receivedBytes: readSeries(metrics, "etcd_network_peer_received_bytes_total", "From"),
+      sendFailures: readSeries(metrics, "etcd_network_peer_sent_failures_total", "To"),
+    },
   };
 }
 
-/** A load balancer may serve another member's metrics. */
-export function isMetricsOf(metrics: string, id: bigint): boolean {
-  return seriesOf(metrics, "etcd_server_id", "server_id").has(id);
+/** @returns undefined if the status has no counters. */
+export function toPeerTraffic(status: MemberStatus | undefined): PeerTraffic | undefined {
+  if (status?.traffic === undefined) return undefined;
+  return {
+    isLeader: status.role === "leader",
+    receivedBytes: toCounters(status.traffic.receivedBytes),
+    sendFailures: toCounters(status.traffic.sendFailures),
+  };
 }
 
-function seriesOf(metrics: string, name: string, label: string): ReadonlyMap<bigint, number> {
-  const lines = metrics.matchAll(new RegExp(`^${name}\\{${label}="([\\da-f]{1,16})"\\} (\\S+)$`, "gm"));
-  return new Map([...lines].map(([, id, value]) => [BigInt(`0x${id}`), Number(value)]));
+function toCounters(series: Readonly<Record<string, number>>): ReadonlyMap<bigint, number> {
+  return new Map(Object.entries(series).map(([id, value]) => [BigInt(`0x${id}`), value]));
+}
+
+function readGauge(metrics: string, name: string): number | undefined {
+  const value = Number(new RegExp(`^${name} (\\d\\S*)$`, "m").exec(metrics)?.[1]);
+  return Number.isSafeInteger(value) ? value : undefined;
+}
+
+/** Leaves out the ID 0, under which etcd counts the heartbeats of all its streams. */
+function readSeries(metrics: string, name: string, label: string): Record<string, number> {
+  const lines = metrics.matchAll(
+    new RegExp(`^${name}\\{${label}="([1-9a-f][\\da-f]{0,15})"\\} (\\S+)$`, "gm"),
+  );
+  return Object.fromEntries([...lines].map(([, id = "", value]) => [id, Number(value)]));
 }

@@ -1,135 +1,254 @@
-/** Chooses the machine that starts the new cluster, and says what that loses. Pure. */
+/**
+ * Steps 3 and 4 of a recovery or a restore (docs/internals/recovery.md). The operator's command plans once, and the chosen
+ * machine plans again before and after it freezes the others. Pure.
+ */
+import type { Problem } from "#lib/errors.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import type { Attempt } from "./attempt.ts";
+import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";
+import {
+  dropRepeats,
+  identifyMember,
+  type KnownCluster,
+  listKnownClusters,
+  listOpenAttempts,
+} from "./known-clusters.ts";
+import { REPORTED_GENERATION_MAX, toGeneration } from "./lineage.ts";
+import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
+import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
+import {
+  hasRoom,
+  isComplete,
+  isServed,
+  listBackupSources,
+  listDataSources,
+  type RecoverySource,
+} from "./recovery-source.ts";
+import { estimateRequiredBytes } from "./required-space.ts";
+import type { SilentMember } from "./silent-members.ts";
 
-import { alignColumns } from "#lib/terminal/align-columns.ts";
-import type { Offer, RecoveryOrder, RecoverySource, Report } from "#wire/signed/messages.ts";
-import { GENERATION_REVISIONS } from "../recovery/standby.ts";
+/** Above the range that reports can claim, other machines are believed to be at most this many generations ahead. */
+const GENERATIONS_AHEAD_MAX = 20;
 
 export interface RecoveryPlan {
-  readonly type: "recover";
-  readonly order: Omit<RecoveryOrder, "token" | "time" | "call">;
-  /** The sentences that the operator must accept. */
-  readonly summary: readonly string[];
+  readonly type: "plan";
+  readonly source: RecoverySource;
+  /** Whether a majority's logs prove that every acknowledged write survives. */
+  readonly isLossless: boolean;
+  /** Whether the chosen machine first stores its present data as a backup. */
+  readonly backsUp: boolean;
+  readonly generation: number;
+  readonly size: number;
+  /** The silent voters that the operator must still declare gone. The plan must not run while there are any. */
+  readonly unconfirmed: readonly SilentMember[];
 }
 
-export type RecoveryDecision = RecoveryPlan | { readonly type: "refuse" | "wait"; readonly reason: string };
+/** Each has a way out in its advice. */
+export type Obstacle = Problem &
+  (
+    | { readonly type: "no-answer" | "unknown-health" | "no-room" | "still-running" }
+    | { readonly type: "no-source" | "conflict"; readonly commands: readonly RecoveryCommand[] }
+  );
 
-/**
- * @param offers The answers to one roll call.
- * @param isOver Whether every machine has had the time to answer.
- */
+type Verdict =
+  | RecoveryPlan
+  | Obstacle
+  | { readonly type: "healthy"; readonly machine: AnsweringMachine }
+  | { readonly type: "under-way"; readonly attempt: Attempt };
+
+/** The facts are shown to the operator whatever the verdict is. */
+interface Facts {
+  readonly clusters: readonly KnownCluster[];
+  readonly sources: readonly RecoverySource[];
+  readonly silent: readonly SilentMember[];
+}
+
+export type RecoveryDecision = Verdict & Facts;
+
+/** @param order Set when the chosen machine checks a plan that the operator has accepted. */
 export function planRecovery(
-  report: Report | undefined,
-  offers: readonly Offer[],
-  isOver: boolean,
+  survey: MachineSurvey,
+  request: RecoveryRequest,
+  order?: Pick<RecoveryOrder, "id" | "source">,
 ): RecoveryDecision {
-  const healthy = offers.find(({ state }) => state === "quorum");
-  if (healthy !== undefined)
+  const machines = survey.machines.map((machine) => ({
+    ...machine,
+    attempts: machine.attempts.filter(({ id }) => id !== order?.id),
+  }));
+  const stored = listDataSources(machines);
+  const sources = [...stored, ...listBackupSources(machines)];
+  // Another cluster's backups are no part of this cluster's history, and that cluster must never be fenced.
+  const clusters = listKnownClusters(
+    { ...survey, machines },
+    request.origin?.keys ? stored : sources,
+    request.report,
+  );
+  const silent = dropRepeats(
+    clusters.flatMap((cluster) => cluster.silent),
+    identifyMember,
+  );
+  const facts = { clusters, sources, silent };
+  return { ...facts, ...judge(machines, facts, request, order) };
+}
+
+function judge(
+  machines: readonly AnsweringMachine[],
+  facts: Facts,
+  request: RecoveryRequest,
+  order: Pick<RecoveryOrder, "source"> | undefined,
+): Verdict {
+  const { clusters, sources } = facts;
+  const attempts = listOpenAttempts(machines);
+  const attempt = attempts.find(({ id }) => machines.some(({ driving }) => driving?.id === id));
+  if (attempt !== undefined && order === undefined) return { type: "under-way", attempt };
+
+  const choice = chooseSource(request, { machines, clusters, sources, accepted: order?.source });
+  const chosen = choice.type === "source" ? choice.source : undefined;
+  // Only a new cluster thaws a machine whose attempt has lost its driver, even if the others still have a quorum.
+  const mayBeHealthy = request.time === undefined && attempts.length === 0;
+  const quorum = mayBeHealthy ? checkQuorum(machines, facts, request, chosen) : undefined;
+  const stop = quorum ?? checkPeerPorts(clusters, request);
+  if (stop !== undefined) return stop;
+  if (machines.length === 0)
     return {
-      type: "refuse",
-      reason: `the cluster needs no recovery, because ${healthy.name} reaches a majority of its members; if it rejects writes, run \`quorate doctor\``,
+      type: "no-answer",
+      problem: "no agent has answered",
+      advice:
+        "start `quorate join` on the machines; if it runs, name them with --machine, or run this command on one of them",
     };
-  const voters = listVoters(report, offers);
-  const alive = voters.filter(({ id }) => offers.some(({ machine }) => machine === id));
-  if (alive.length > voters.length / 2 && isOver)
+  if (choice.type !== "source") return choice;
+
+  const { source } = choice;
+  const { machine } = source;
+  if (!hasRoom(source))
     return {
-      type: "refuse",
-      reason: `${namesOf(alive)} are a majority and have their data, but cannot reach each other; repair the network, or stop the members that you give up`,
+      type: "no-room",
+      problem: `${machine.name} needs ${humanBytes(estimateRequiredBytes(source.bytes))} of free space to build the new cluster, but has ${humanBytes(machine.freeBytes)}`,
+      advice:
+        "free that space on the disk of its data directory, or enlarge the disk, and run the command again",
     };
-  const searching = offers.filter(({ state }) => state === "searching");
-  if (!isOver) return { type: "wait", reason: "waiting for the machines to answer" };
-  if (searching.length > 0)
-    return { type: "wait", reason: `waiting for ${namesOf(searching)} to check the backups` };
-  const [best] = offers
-    .flatMap(({ source, ...offer }) => (source === undefined ? [] : [{ ...offer, source }]))
-    .toSorted(byNewestSource);
-  if (best === undefined)
-    return {
-      type: "refuse",
-      reason:
-        "no machine has offered data; start a member that has its data, or a machine with the cluster's --backup-to, and try again; if neither exists, get a new join URL with `quorate new --signed`",
-    };
-  const { machine, name, source } = best;
-  // If the service has lost the token and all machines are new, only the revision tells the generation.
-  const generations = [
-    report?.generation ?? 1,
-    Math.floor(source.revision / GENERATION_REVISIONS),
-    ...offers.map((each) => each.generation),
-  ];
-  const generation = Math.max(...generations) + 1;
-  const replaces = [...new Set(offers.flatMap(({ clusterId }) => clusterId ?? []))];
-  // Either list may be the newer one, so the operator must rule out the voters of both.
-  const unlisted = listVoters(report, []).filter(({ id }) => !voters.some((voter) => voter.id === id));
-  const silent = [...voters, ...unlisted].filter(({ id }) => !offers.some((each) => each.machine === id));
-  const summary = [
-    `Plan: ${name} starts a new cluster from its ${describeSource(source)}. The other machines join it.`,
-    source.backupAt === undefined
-      ? `Lost: any write after revision ${source.revision}, and all v2 keys.`
-      : `Lost: every write since ${new Date(source.backupAt).toISOString()} (after revision ${source.revision}), and all v2 keys.`,
-    ...(silent.length > 0
-      ? [`Continue only if ${namesOf(silent)} cannot serve clients: powered off, or lost for good.`]
-      : []),
-  ];
+  const unconfirmed = clusters
+    .flatMap(({ decisive }) => decisive)
+    .filter((member) => !isDeclaredGone(member, request));
   return {
-    type: "recover",
-    order: { purpose: "order", machine, generation, revision: source.revision, replaces },
-    summary,
+    type: "plan",
+    source,
+    isLossless: isLossless(source, clusters, machines),
+    backsUp:
+      request.time !== undefined &&
+      !request.skipsBackup &&
+      machine.takesBackups &&
+      machine.data?.state === "intact",
+    generation: Math.min(chooseGeneration(machines, facts, request), limitGeneration(source, sources)),
+    size: chooseSize(source, request) ?? machines.length,
+    unconfirmed: dropRepeats(unconfirmed, ({ label }) => label),
   };
 }
 
-/**
- * The voters, as the survivor with the newest data lists them, or else as the report does. A cluster that loses its quorum just after
- * a promotion cannot report it, and by the old report the survivors may be a majority for ever.
- */
-function listVoters(
-  report: Report | undefined,
-  offers: readonly Offer[],
-): readonly { id: string; name: string }[] {
-  if (report === undefined) return [];
-  const survivors = offers.filter(({ clusterId }) => clusterId === report.clusterId).toSorted(byNewestSource);
-  // A survivor offers a backup only if its own data is older, and so is its list.
-  const newest = survivors.find(({ source }) => source?.backupAt === undefined) ?? survivors[0];
-  const ids = newest?.voters ?? report.members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
-  return ids.map((id) => {
-    const reported = report.members.find((member) => member.id === id);
-    const offered = offers.find(({ machine }) => machine === id);
-    return { id, name: reported?.name || offered?.name || id };
-  });
+/** `recover` stops if a member has a quorum, unless `--from` asks for other data than the cluster is serving. */
+function checkQuorum(
+  machines: readonly AnsweringMachine[],
+  { clusters }: Facts,
+  { from }: RecoveryRequest,
+  chosen: RecoverySource | undefined,
+): Verdict | undefined {
+  const served = clusters.flatMap(({ sources }) => sources.find(isServed) ?? []);
+  const [first] = served;
+  if (first === undefined) return from === undefined ? checkHealthIsKnown(machines) : undefined;
+  const isLive = clusters.some(({ clusterId, state }) => clusterId === first.clusterId && state === "live");
+  const isSplit = served.length > 1 || !isLive;
+  if (!isSplit) {
+    const isWanted = from === undefined || (chosen !== undefined && isServed(chosen));
+    return isWanted ? { type: "healthy", machine: first.machine } : undefined;
+  }
+  if (from !== undefined) return undefined;
+  const others = clusters.filter(({ state, sources }) => state === "live" && !sources.some(isServed));
+  const choices = [...served, ...others.flatMap(({ sources }) => sources.slice(0, 1))];
+  return describeConflict("the cluster has split, and only one side's data can be kept", choices, machines);
 }
 
-/** The last criterion makes two operators choose the same machine. */
-function byNewestSource(a: Offer, b: Offer): number {
-  return (
-    (b.source?.revision ?? -1) - (a.source?.revision ?? -1) ||
-    (b.source?.index ?? -1) - (a.source?.index ?? -1) ||
-    (a.machine < b.machine ? -1 : 1)
-  );
+/** A majority that runs, but that its own agents cannot ask, may well be serving. */
+function checkHealthIsKnown(machines: readonly AnsweringMachine[]): Obstacle | undefined {
+  const running = machines.filter(({ member }) => member !== undefined);
+  for (const { name, member, data } of running) {
+    const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+    const up = voters.filter(({ id }) => running.some((each) => each.data?.memberId === id));
+    if (member?.role !== "unknown" || up.length <= voters.length / 2) continue;
+    return {
+      type: "unknown-health",
+      problem: `a majority of the members runs, and ${name} cannot tell whether they have a quorum: ${member.fault?.problem ?? "its member does not say"}`,
+      advice: `${member.fault?.advice ?? "see its log"}; to recover anyway, choose the data with --from`,
+    };
+  }
+  return undefined;
 }
 
-/** A line for each machine that has answered, and for each reported member that has not. */
-export function describeOffers(report: Report | undefined, offers: readonly Offer[]): readonly string[] {
-  // A quorum ends the roll call at once, before the other members have read it.
-  const awaited = offers.some(({ state }) => state === "quorum") ? [] : (report?.members ?? []);
-  const silent = awaited.filter(({ id }) => !offers.some(({ machine }) => machine === id));
-  const rows = [
-    ...offers.map(({ name, state, source, problem }) => {
-      const has =
-        state === "quorum" ? "reaches a majority" : source === undefined ? "no data" : describeSource(source);
-      return [name, problem === undefined ? has : `${has}; ${problem}`];
-    }),
-    ...silent.map(({ id, name }) => [name || id, `member ${id} does not answer`]),
+function checkPeerPorts(clusters: readonly KnownCluster[], request: RecoveryRequest): Obstacle | undefined {
+  const running = clusters
+    .flatMap(({ silent, decisive }) => [
+      ...decisive,
+      ...silent.filter((member) => isDeclaredGone(member, request)),
+    ])
+    .filter(({ mayRun }) => mayRun);
+  if (running.length === 0) return undefined;
+  const names = [...new Set(running.map(({ label }) => label))].toSorted().join(", ");
+  const isRejected = running.some(({ agent }) => agent?.type === "certificate");
+  return {
+    type: "still-running",
+    problem: `the cluster may still be serving, because the peer port of ${names} answers although the agent does not`,
+    advice: isRejected
+      ? "a certificate is rejected, so renew any that has expired, and give this command one from the peer CA"
+      : "restart `quorate join` there, or open the agent's port, or stop whatever listens on that peer port",
+  };
+}
+
+function isDeclaredGone({ id, label }: SilentMember, { gone }: RecoveryRequest): boolean {
+  return gone.includes(label) || gone.includes(id);
+}
+
+function isLossless(
+  source: RecoverySource,
+  clusters: readonly KnownCluster[],
+  machines: readonly AnsweringMachine[],
+): boolean {
+  const own = clusters.find(({ clusterId }) => clusterId === source.clusterId);
+  if (own?.state !== "live") return false;
+  // A replaced cluster has acknowledged writes of its own if it was wrongly declared gone.
+  const mayHaveWrites = (other: KnownCluster): boolean =>
+    other.state === "live" || other.sources.some(isServed) || findRival(other, own, machines) !== undefined;
+  return isComplete(source, own.sources) && !clusters.some((other) => other !== own && mayHaveWrites(other));
+}
+
+/** The command has just read the report, and the machine may not have heard of a resize yet. */
+function chooseSize(
+  { clusterId, machine }: RecoverySource,
+  { size, report }: RecoveryRequest,
+): number | undefined {
+  const isCurrent = report?.clusterId === (machine.lineage?.clusterId ?? clusterId);
+  return size ?? (isCurrent ? report.size : (machine.size ?? report?.size));
+}
+
+function chooseGeneration(
+  machines: readonly AnsweringMachine[],
+  { clusters, sources }: Facts,
+  { report }: RecoveryRequest,
+): number {
+  const known = [
+    Math.min(report?.generation ?? 1, REPORTED_GENERATION_MAX),
+    ...machines.map(({ attemptedGeneration }) => attemptedGeneration),
+    ...clusters.map(({ generation }) => generation),
+    ...[...clusters, ...sources].map(({ revision }) => toGeneration(revision)),
   ];
-  return alignColumns(rows)
-    .toSorted()
-    .map((line) => `  ${line}`);
+  return Math.max(...new Set(known)) + 1;
 }
 
-function describeSource({ revision, backupAt }: RecoverySource): string {
-  return `${backupAt === undefined ? "data" : "backup"} at revision ${revision}`;
-}
-
-export function namesOf(all: readonly { readonly name: string }[]): string {
-  return all
-    .map(({ name }) => name)
-    .toSorted()
-    .join(", ");
+/** Anybody with the secret can answer as a machine, and one such answer must not use up the generations of all later recoveries. */
+function limitGeneration(chosen: RecoverySource, sources: readonly RecoverySource[]): number {
+  const own = sources.filter(({ machine, data }) => machine === chosen.machine && data !== undefined);
+  const proven = [chosen, ...own].map(({ revision }) => toGeneration(revision));
+  return (
+    Math.max(REPORTED_GENERATION_MAX, chosen.machine.attemptedGeneration, ...proven) +
+    GENERATIONS_AHEAD_MAX +
+    1
+  );
 }

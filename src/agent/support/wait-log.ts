@@ -1,5 +1,7 @@
 /** Says why a machine waits and for how long, without repeating the line for every poll. Pure. */
+
 import { formatDuration } from "#lib/flags/flags.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 
 /** An unchanged reason is repeated ever less often, and a countdown ever more often, within these limits. */
 const COUNTDOWN_MS = { min: 10_000, max: 60_000 };
@@ -14,16 +16,20 @@ export interface JoinClock {
 
 export interface JoinLogger {
   info(msg: string, fields: Readonly<Record<string, unknown>>): void;
+  /** Gets every reason to wait, also one that is not logged again. */
+  readonly onWait?: (reason: string) => void;
 }
 
 /** @param leftMs The time until the wait ends, if that is known. */
 export type WaitLog = (reason: string, leftMs?: number) => void;
 
 /** @param now Monotonic milliseconds. @param msg The log message, whose field `reason` changes. */
-export function waitLog(logger: JoinLogger, now: () => number, msg = "waiting to join the cluster"): WaitLog {
+export function waitLog(logger: JoinLogger, now: () => number, msg: string = MSG.waitingToJoin): WaitLog {
   let last = { key: "", sinceMs: 0, nextMs: 0 };
   return (reason, leftMs) => {
-    const [key, nowMs] = [`${leftMs === undefined} ${reason}`, now()];
+    logger.onWait?.(reason);
+    const key = `${leftMs === undefined} ${reason}`;
+    const nowMs = now();
     if (key === last.key && nowMs < last.nextMs) return;
     const sinceMs = key === last.key ? last.sinceMs : nowMs;
     const waitedMs = nowMs - sinceMs;

@@ -1,9 +1,11 @@
 /** Makes a signed token follow a cluster that already runs. */
 
 import { type ClusterView, nextReport, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import { readIfKnown } from "#client/signed/read-if-known.ts";
+import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
-import { type Reporter, readIfKnown, repeatIfStale } from "./report-cluster.ts";
+import type { Reporter } from "./report-cluster.ts";
 
 export interface Adoption extends Omit<TokenSettings, "size"> {
   /** Raises the generation, which silences the reporters of any other cluster. */
@@ -15,7 +17,7 @@ export interface Adoption extends Omit<TokenSettings, "size"> {
  * @throws RefusedError other_cluster, or the errors of the reporter's parts.
  */
 export function adoptCluster(
-  { token, readCluster }: Omit<Reporter, "memory">,
+  { token, readCluster }: Pick<Reporter, "token" | "readCluster">,
   { supersedes, ...given }: Adoption,
 ): Promise<ReportContent> {
   return repeatIfStale(async () => {
@@ -29,8 +31,8 @@ export function adoptCluster(
     if (report !== undefined && report.clusterId !== cluster.clusterId && !supersedes)
       throw new RefusedError(
         "other_cluster",
-        `the token follows ${describe(report)}, but the endpoints belong to ${describe(cluster)}; ` +
-          "check --endpoints, or add --yes if this cluster replaces the other, as after a restore",
+        `the token follows ${describe(report)}, but the endpoints belong to ${describe(cluster)}`,
+        { advice: "check --endpoints, or add --yes if this cluster replaces the other, as after a restore" },
       );
     const settings = { ...given, size: votersIn(cluster) };
     const time = Date.now();

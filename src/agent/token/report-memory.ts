@@ -1,9 +1,10 @@
 /** Keeps a token's newest report on a member's disk, so that the service cannot take the member back to an older one. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { trustedReport } from "#client/signed/next-report.ts";
 import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Report } from "#wire/signed/messages.ts";
 
@@ -15,15 +16,16 @@ export interface ReportMemory {
   keep(shown: Verified<Report> | "deleted" | undefined): void;
 }
 
-/** The file's name in the member's data directory. */
+/** The file's name in the agent's folder. */
 export const REPORT_FILE = "quorate-report.json";
 
 /**
  * Ignores a file that is damaged or belongs to another token.
- * @param directory The member's data directory. Without one, nothing is stored.
+ * @param directory The agent's folder, which is created when needed. Without one, nothing is stored.
+ * @param options A read-only memory loads the file but never writes it, as a dry run requires.
  * @returns a memory whose `keep` throws EnvironmentError disk_error, but still keeps the report while the process lives.
  */
-export function reportMemory(token: string, directory?: string): ReportMemory {
+export function reportMemory(token: string, directory?: string, { isReadOnly = false } = {}): ReportMemory {
   const file = directory === undefined ? undefined : join(directory, REPORT_FILE);
   let kept = (file === undefined ? undefined : load(token, file)) ?? { report: undefined, isDeleted: false };
   return {
@@ -38,7 +40,8 @@ export function reportMemory(token: string, directory?: string): ReportMemory {
       const report = isDeleted ? kept.report : trustedReport(kept.report, shown);
       if (report === kept.report && isDeleted === kept.isDeleted) return;
       kept = { report, isDeleted };
-      if (file !== undefined && report !== undefined) save(file, { ...report.envelope, isDeleted });
+      if (!isReadOnly && file !== undefined && report !== undefined)
+        save(file, { ...report.envelope, isDeleted });
     },
   };
 }
@@ -54,6 +57,7 @@ function load(token: string, file: string): Omit<ReportMemory, "keep"> | undefin
 
 function save(file: string, content: object): void {
   try {
+    makeDirectory(dirname(file));
     writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
     renameSync(`${file}.tmp`, file);
   } catch (cause) {

@@ -4,6 +4,7 @@
  */
 
 import { type ClusterView, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import { formatProblem, type Problem } from "#lib/errors.ts";
 import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
 import {
   type BackupState,
@@ -26,13 +27,13 @@ const OUTAGE_MS = 14_000;
 const BURST = { bad: 44, other: 40 };
 const REFILL_MS = REPORT_INTERVAL_MS / 2;
 
-export interface Sighting extends Omit<MemberHealth, "state"> {
-  /** Whether its peer URL answers as a member of this cluster. */
-  readonly answers: boolean;
-  /** Whether it also answers clients. */
-  readonly serves: boolean;
-  /** Undefined if its metrics are unavailable. */
-  readonly hasLeader: boolean | undefined;
+/** A report has room for this many characters of a problem, so that its advice still fits. */
+const PROBLEM_LENGTH_MAX = 110;
+
+export interface MemberCheck extends Omit<MemberHealth, "state"> {
+  /** The first three come from its agent. Without that, `answers` and `down` say whether its peer port answers. */
+  readonly result: "has-leader" | "no-leader" | "starting" | "answers" | "down";
+  readonly agentPort?: number | undefined;
 }
 
 export interface HealthPort {
@@ -40,19 +41,20 @@ export interface HealthPort {
   readonly id: string;
   readonly clusterId: string;
   readonly backups: BackupResults;
-  readonly look: (members: readonly ReportedMember[]) => Promise<readonly Sighting[]>;
-  readonly healingFault: () => string | undefined;
+  readonly agentPort: () => number | undefined;
+  readonly check: (members: readonly ReportedMember[]) => Promise<readonly MemberCheck[]>;
+  readonly healingFault: () => Problem | undefined;
   /** Milliseconds since 1970. */
   readonly date: () => number;
 }
 
-type Findings = Pick<ReportContent, "health" | keyof BackupState>;
+type Findings = Pick<ReportContent, "members" | "health" | keyof BackupState>;
 
 export class HealthWatch {
   readonly #port: HealthPort;
   #now = 0;
   #last:
-    | { at: number; time: number; members: readonly ReportedMember[]; seen: readonly Sighting[] }
+    | { at: number; time: number; members: readonly ReportedMember[]; seen: readonly MemberCheck[] }
     | undefined;
   /** The result of the last `observe`, if this member watches the others. */
   #health: Health | undefined;
@@ -75,7 +77,7 @@ export class HealthWatch {
     const { id } = this.#port;
     const { health } = last ?? {};
     if (!view.isOutage) this.#quorumAt = this.#now;
-    // A majority that has listed this member as unhealthy knows better.
+    // Stay quiet if the last report marks this member unhealthy: the others still have a quorum, and their view wins.
     const isCountedOn =
       health?.hasQuorum && health.members.some((each) => each.id === id && each.state === "up");
     const watches =
@@ -88,13 +90,15 @@ export class HealthWatch {
   async outage({ members }: Pick<ReportContent, "members">): Promise<ClusterView | undefined> {
     if (this.#now - this.#quorumAt < OUTAGE_MS) return undefined;
     const { id, clusterId } = this.#port;
-    const { seen } = await this.#look(members, CHECK_MS);
+    const { seen } = await this.#checkMembers(members, CHECK_MS);
     const own = seen.find((each) => each.id === id);
-    if (own?.answers !== true || seen.some(({ hasLeader }) => hasLeader)) return undefined;
-    // After a restart without a quorum, etcd serves no metrics.
-    const answering = members.filter((member) => seen.some((each) => each.id === member.id && each.answers));
-    const isMinority = votersIn({ members: answering }) <= votersIn({ members }) / 2;
-    return own.hasLeader === false || isMinority
+    if (seen.some(({ result }) => result === "has-leader")) return undefined;
+    // A member that is still starting cannot tell, so the members without an agent must be too few for a quorum.
+    const unknown = members.filter((member) =>
+      seen.some((each) => each.id === member.id && each.result === "answers"),
+    );
+    const isMinority = votersIn({ members: unknown }) <= votersIn({ members }) / 2;
+    return own?.result === "no-leader" || (own?.result === "starting" && isMinority)
       ? { clusterId, members, isLeader: false, isOutage: true }
       : undefined;
   }
@@ -103,14 +107,20 @@ export class HealthWatch {
   hasNews(last: Findings): boolean {
     if (this.#isMuted) return false;
     const { backups, date } = this.#port;
-    const own = { health: this.#health ?? last.health, ...backups.mergedWith(last, date()) };
-    const [known, troubles] = [troublesOf(last), troublesOf(own)];
+    const own = {
+      members: this.#addPorts(last.members),
+      health: this.#health ?? last.health,
+      ...backups.mergedWith(last, date()),
+    };
+    const known = listTroubles(last);
+    const troubles = listTroubles(own);
     const used = (this.#busyUntil - this.#now) / REFILL_MS + 1;
     if (troubles.some((each) => !known.includes(each))) return used <= BURST.bad;
     const backupAt = (state: BackupState): number => state.backupFailure?.time ?? state.lastBackup ?? 0;
     const hasChanged =
       troubles.length < known.length ||
-      rolesOf(own.health) !== rolesOf(last.health) ||
+      own.members.some(({ agentPort }, at) => agentPort !== last.members[at]?.agentPort) ||
+      describeRoles(own.health) !== describeRoles(last.health) ||
       backupAt(own) - backupAt(last) >= REPORT_INTERVAL_MS;
     return hasChanged && used <= BURST.other;
   }
@@ -126,45 +136,74 @@ export class HealthWatch {
     this.#health = await this.#check(view, 1);
     // Alarms need a quorum to change, and the last report may be the only record of them.
     const alarms = view.isOutage ? (last.health?.alarms ?? []) : this.#health.alarms;
-    return { health: { ...this.#health, alarms }, ...backups.mergedWith(last, date()) };
+    return {
+      members: this.#addPorts(last.members),
+      health: { ...this.#health, alarms },
+      ...backups.mergedWith(last, date()),
+    };
+  }
+
+  /** Changes a port only on its agent's fresh word, so that reporters with different routes do not undo each other. */
+  #addPorts(members: readonly ReportedMember[]): readonly ReportedMember[] {
+    if (this.#health?.hasQuorum === false) return members;
+    const checks = this.#health === undefined ? [] : (this.#last?.seen ?? []);
+    return members.map((member) => {
+      const isOwn = member.id === this.#port.id;
+      const agentPort = isOwn ? this.#port.agentPort() : checks.find(({ id }) => id === member.id)?.agentPort;
+      return agentPort === undefined ? member : { ...member, agentPort };
+    });
   }
 
   async #check({ members, isOutage, leader, alarms = [] }: ClusterView, maxAgeMs: number): Promise<Health> {
-    const { time, seen } = await this.#look(members, maxAgeMs);
+    const { time, seen } = await this.#checkMembers(members, maxAgeMs);
     const fault = this.#port.healingFault();
     return {
       time,
       by: this.#port.id,
       hasQuorum: !isOutage,
       leader,
-      members: seen.map(({ answers, serves, hasLeader, ...facts }) => {
-        const isLeaderless = answers && (isOutage || hasLeader === false);
-        return { ...facts, state: isLeaderless ? "no-leader" : answers && serves ? "up" : "unreachable" };
+      members: seen.map((check) => {
+        const { result, agentPort: _, ...facts } = check;
+        return { ...facts, state: toState(result, isOutage) };
       }),
       alarms,
-      healingFault: fault && reportedText(fault),
+      healingFault: fault && summarizeFault(fault),
     };
   }
 
-  async #look(
+  async #checkMembers(
     members: readonly ReportedMember[],
     maxAgeMs: number,
-  ): Promise<{ time: number; seen: readonly Sighting[] }> {
-    const [last, at] = [this.#last, this.#now];
+  ): Promise<{ time: number; seen: readonly MemberCheck[] }> {
+    const last = this.#last;
+    const at = this.#now;
     if (last !== undefined && at - last.at < maxAgeMs && sameMembers(last.members, members)) return last;
     const time = this.#port.date();
     this.#last = {
       at,
       time,
       members,
-      seen: await this.#port.look(members.filter(({ name }) => name !== "")),
+      seen: await this.#port.check(members.filter(({ name }) => name !== "")),
     };
     return this.#last;
   }
 }
 
+function toState(result: MemberCheck["result"], isOutage = false): MemberHealth["state"] {
+  if (result === "down") return "unreachable";
+  if (isOutage || result === "no-leader") return "no-leader";
+  return result === "starting" ? "unreachable" : "up";
+}
+
+function summarizeFault({ problem, advice }: Problem): string {
+  const isLong = advice !== undefined && problem.length > PROBLEM_LENGTH_MAX;
+  return reportedText(
+    formatProblem({ problem: isLong ? `${problem.slice(0, PROBLEM_LENGTH_MAX)}...` : problem, advice }),
+  );
+}
+
 /** Leaves out sizes and times, which change all the time. */
-function troublesOf({ health, backupFailure }: Findings): readonly string[] {
+function listTroubles({ health, backupFailure }: Findings): readonly string[] {
   const { hasQuorum = true, members = [], alarms = [], healingFault } = health ?? {};
   return [
     ...(hasQuorum ? alarms.map(({ member, type }) => `${member} ${type}`) : ["quorum"]),
@@ -174,7 +213,9 @@ function troublesOf({ health, backupFailure }: Findings): readonly string[] {
   ];
 }
 
-function rolesOf(health: Health | undefined): string {
-  const versions = health?.members.map(({ id, version }) => `${id} ${version}`).toSorted();
+function describeRoles(health: Health | undefined): string {
+  const versions = health?.members
+    .map(({ id, version, isAgentSilent = false }) => `${id} ${version} ${isAgentSilent}`)
+    .toSorted();
   return JSON.stringify([health?.leader, versions]);
 }

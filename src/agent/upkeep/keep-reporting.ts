@@ -4,7 +4,9 @@ import type { ClusterView } from "#client/signed/next-report.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { sameMembers } from "#wire/signed/messages.ts";
+import type { MachineFault } from "../rules/machine-status.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
+import type { HealthWatch } from "./health-watch.ts";
 
 /** How often the local member is asked for the member list. */
 const LOOK_MS = 2000;
@@ -19,13 +21,17 @@ const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
 const PATIENCE_MS = 10_000;
 
+/** Gets a lasting failure each time that it occurs, and undefined after a success. */
+export type FaultListener = (fault: Omit<MachineFault, "kind"> | undefined) => void;
+
 /** Runs until `sleep` rejects. It counts time only in sleeps, so a faster `sleep` shortens every interval. */
 export async function keepReporting(
-  reporter: Reporter,
+  reporter: Reporter & { readonly watch?: HealthWatch },
   sleep: (ms: number) => Promise<void>,
   logger: Logger,
+  onFault?: FaultListener,
 ): Promise<never> {
-  const failures = new FailureLog(logger);
+  const failures = new FailureLog(logger, onFault);
   const { memory, watch } = reporter;
   const readCluster = (): Promise<ClusterView> =>
     reporter.readCluster().catch(async (error: unknown) => {
@@ -35,15 +41,19 @@ export async function keepReporting(
       return view;
     });
   let seen: ClusterView | undefined;
-  let [checkAt, pausedUntil, isOverdue, hadNews] = [0, 0, false, false];
+  let checkAt = 0;
+  let pausedUntil = 0;
+  let isOverdue = false;
+  let hadNews = false;
   for (let now = 0; ; now += LOOK_MS) {
     try {
       watch?.advance(now);
       const view = await readCluster();
       const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
       seen = view;
-      if (memory.report !== undefined) await watch?.observe(view, memory.report);
-      const hasNews = memory.report !== undefined && watch?.hasNews(memory.report) === true;
+      const last = memory.report?.clusterId === view.clusterId ? memory.report : undefined;
+      if (last !== undefined) await watch?.observe(view, last);
+      const hasNews = last !== undefined && watch?.hasNews(last) === true;
       const isFresh = hasChanged || (hasNews && !hadNews);
       hadNews = hasNews;
       if (now >= pausedUntil && (isFresh || now >= checkAt)) {
@@ -73,23 +83,28 @@ export async function keepReporting(
 /** Logs each kind of failure once, until reports work again. */
 class FailureLog {
   readonly #logger: Logger;
+  readonly #onFault: FaultListener | undefined;
   readonly #logged = new Set<string>();
   #since: number | undefined;
 
-  constructor(logger: Logger) {
+  constructor(logger: Logger, onFault: FaultListener | undefined) {
     this.#logger = logger;
+    this.#onFault = onFault;
   }
 
   add(error: RefusedError | EnvironmentError, now: number): void {
     this.#since ??= now;
     const mayPass = error instanceof EnvironmentError && error.code !== "disk_error";
-    if (this.#logged.has(error.code) || (mayPass && now - this.#since < PATIENCE_MS)) return;
+    if (mayPass && now - this.#since < PATIENCE_MS) return;
+    this.#onFault?.({ code: error.code, problem: error.problem, advice: error.advice });
+    if (this.#logged.has(error.code)) return;
     this.#logged.add(error.code);
     this.#logger.warn("cannot report the members to the discovery service", { error });
   }
 
   end(): void {
     if (this.#logged.size > 0) this.#logger.info("the discovery service lists the current members");
+    this.#onFault?.(undefined);
     this.#logged.clear();
     this.#since = undefined;
   }

@@ -51,7 +51,7 @@ const HELP = `quorate adopt: create a signed token for a running cluster
 
 Usage: quorate adopt --endpoints URL[,URL] [--server URL | --discovery JOIN_URL] [FLAGS]
 
-It prints a join URL, with which \`quorate join\` and \`quorate node\` replace members. That URL cannot found a new cluster.
+It prints a join URL, with which \`quorate join\` replaces members. That URL cannot found a new cluster.
 The command only reads the member list, and contacts only the members in \`--endpoints\`.
 
 With \`--discovery\`, it reports the members once under that join URL. This restores a lost or deleted token.
@@ -88,7 +88,7 @@ export const adopt = defineCommand({
       printNote(
         `the ${summary}. Save the join URL, because the service does not know its secret.\n` +
           'Next, restart one member at a time as `quorate join --discovery "$JOIN_URL" -- etcd …` or ' +
-          '`quorate node --discovery "$JOIN_URL"`, with its data. These members keep the token up to date.',
+          '`quorate join --discovery "$JOIN_URL" -- quorate node …`, with its data. These members keep the token up to date.',
       );
     return 0;
   },
@@ -103,9 +103,9 @@ function joinUrlOf({ discovery, server }: Values, given: ReadonlySet<string>): s
     return `${server}/${key.token}#${key.reveal()}`;
   }
   if (!given.has("server") || discovery.startsWith(`${server}/`)) return discovery;
-  throw new UsageError(
-    `--server ${server} is not the server of --discovery; to move the token, change the server in --discovery`,
-  );
+  throw new UsageError(`--server ${server} is not the server of --discovery`, {
+    advice: "to move the token, change the server in --discovery",
+  });
 }
 
 /** As with etcdctl, an endpoint without a scheme uses TLS if there is a certificate. */
@@ -125,7 +125,8 @@ async function readAll(connections: readonly MemberConnection[]): Promise<Cluste
     const found = views.map(({ clusterId }, at) => `${connections[at]?.endpoint} is in ${clusterId}`);
     throw new RefusedError(
       "other_cluster",
-      `the endpoints belong to different clusters: ${found.join(", ")}; correct --endpoints`,
+      `the endpoints belong to different clusters: ${found.join(", ")}`,
+      { advice: "correct --endpoints" },
     );
   }
   return must(views[0], () => "no endpoint was given");

@@ -79,12 +79,14 @@ export const backup = defineCommand({
     if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
     // The variable may be set for other commands.
     if (from === "" && values.discovery !== (process.env["QUORATE_DISCOVERY"] ?? ""))
-      throw new UsageError("--discovery needs --from; a cluster takes its own backups with --backup-to");
+      throw new UsageError("--discovery needs --from", {
+        advice: "a cluster takes its own backups with --backup-to",
+      });
     if (from !== "") print(await read(values, file));
     else if (to !== "") print(await storeRegistry(values, given));
     else if (file !== undefined)
       print(`Registry saved at ${file}: ${await saveRegistry(values, given, file)}`);
-    else throw new UsageError("missing FILE, --to or --from; see `quorate backup --help`");
+    else throw new UsageError("missing FILE, --to or --from", { advice: "see `quorate backup --help`" });
     return 0;
   },
 });
@@ -98,7 +100,9 @@ async function read(
 ): Promise<string> {
   // The file may be the only copy of an older backup, or the database of a running member.
   if (file !== undefined && existsSync(file))
-    throw new RefusedError("target_not_empty", `${file} exists; move it away, or choose another file`);
+    throw new RefusedError("target_not_empty", `${file} exists`, {
+      advice: "move it away, or choose another file",
+    });
   const isCluster = discovery !== "";
   const format = isCluster ? clusterFormat(discovery, secretFile) : registryFormat(secretFile);
   const store = new BackupStore(await openDestination(from), format);
@@ -108,7 +112,7 @@ async function read(
     const wanted = `${isCluster ? "this cluster" : "the registry"}${time && ` from ${time}`}`;
     const elsewhere = isCluster ? "check the location and the join URL" : "for a cluster's, add --discovery";
     const advice = all.length > 0 ? "omit --time and FILE to list the times" : elsewhere;
-    throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}; ${advice}`);
+    throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}`, { advice });
   }
   if (file !== undefined) {
     const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
@@ -126,7 +130,8 @@ async function read(
 
 function clusterFormat(discovery: string, secretFile: string): BackupFormat {
   const { key, url } = readJoinUrl(discovery, secretFrom(secretFile));
-  if (key === undefined) throw new UsageError(`${url} is an open token; backups need a join URL`);
+  if (key === undefined)
+    throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
   return encryptedFormat(key);
 }
 
@@ -140,9 +145,9 @@ function registryFormat(secretFile: string): BackupFormat {
 async function storeRegistry(values: Values, given: ReadonlySet<string>): Promise<string> {
   const format = registryFormat(values.secretFile);
   if (format === PLAIN_FORMAT && values.to.startsWith("s3://"))
-    throw new UsageError(
-      "a backup in a bucket must be encrypted; set --secret-file to a file from `openssl rand -hex 32`",
-    );
+    throw new UsageError("a backup in a bucket must be encrypted", {
+      advice: "set --secret-file to a file from `openssl rand -hex 32`",
+    });
   const store = new BackupStore(await openDestination(values.to), format);
   const folder = mkdtempSync(join(tmpdir(), "quorate-backup-"));
   try {
@@ -160,9 +165,9 @@ async function saveRegistry(values: Values, given: ReadonlySet<string>, file: st
   const { dataDir } = values;
   const installed = [...given].every((name) => name in FLAGS.Backups) ? InstalledService.find() : undefined;
   if (installed !== undefined && existsSync(join(dataDir, REGISTRY_FILE)))
-    throw new UsageError(
-      `both ${dataDir} and the installed service have a registry; set --data-dir, or run the command in another directory`,
-    );
+    throw new UsageError(`both ${dataDir} and the installed service have a registry`, {
+      advice: "set --data-dir, or run the command in another directory",
+    });
   const etcd = installed?.options().etcd ?? readStoreOptions(values, given);
   const { clusters, members } =
     etcd === undefined

@@ -76,7 +76,7 @@ export const completion = defineCommand({
   run(_values, [shell = ""]) {
     const script = new Map(Object.entries(SCRIPTS)).get(shell);
     const problem = shell === "" ? "missing shell" : `unknown shell ${JSON.stringify(shell)}`;
-    if (script === undefined) throw new UsageError(`${problem}; use bash, zsh, fish or powershell`);
+    if (script === undefined) throw new UsageError(problem, { advice: "use bash, zsh, fish or powershell" });
     process.stdout.write(script);
     return 0;
   },

@@ -90,11 +90,11 @@ export const discover = defineCommand({
     void stopSignal(() => {}).then((signal) => {
       exitCode = 128 + constants.signals[signal];
       const advice = "any registration is kept. Run the same command again to continue";
-      return stop.abort(new RefusedError("interrupted", `interrupted; ${advice}`));
+      return stop.abort(new RefusedError("interrupted", "interrupted", { advice }));
     });
     const onTimeout = (): void => {
       const problem = `the cluster was not complete within ${formatDuration(values.timeout)}`;
-      stop.abort(new EnvironmentError("timeout", `${problem}; ${AFTER_TIMEOUT[registration]}`));
+      stop.abort(new EnvironmentError("timeout", problem, { advice: AFTER_TIMEOUT[registration] }));
     };
     if (values.timeout > 0) setTimeout(onTimeout, values.timeout).unref();
     try {
@@ -148,7 +148,9 @@ function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
   checkMemberName(name);
   if (/\s/.test(name)) {
     const problem = "contains white space, at which a shell would split this command's output";
-    throw new UsageError(`--name ${JSON.stringify(name)} ${problem}; choose a name such as infra1`);
+    throw new UsageError(`--name ${JSON.stringify(name)} ${problem}`, {
+      advice: "choose a name such as infra1",
+    });
   }
   if (peerUrls.length === 0)
     throw new UsageError(
@@ -158,7 +160,8 @@ function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
     parseTokenUrl(tokenUrl);
     parseMemberValue(peerUrls.map((url) => `${name}=${url}`).join(","));
   } catch (error) {
-    if (error instanceof RefusedError) throw new UsageError(error.message, { cause: error });
+    if (error instanceof RefusedError)
+      throw new UsageError(error.problem, { advice: error.advice, cause: error });
     throw error;
   }
 }

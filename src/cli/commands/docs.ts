@@ -33,16 +33,16 @@ export async function pageText(page: string, section?: string): Promise<string> 
   const source = DOCUMENTS.get(page);
   if (source === undefined) {
     const near = [...DOCUMENTS.keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
-    const hint = near === "" ? suggestion("", page, DOCUMENTS.keys()) : `; did you mean ${near}?`;
-    throw new UsageError(
-      `there is no page ${JSON.stringify(page)}${hint || "; `quorate docs` lists the pages"}`,
-    );
+    const hint = near === "" ? suggestion("", page, DOCUMENTS.keys()) : `did you mean ${near}?`;
+    throw new UsageError(`there is no page ${JSON.stringify(page)}`, {
+      advice: hint ?? "`quorate docs` lists the pages",
+    });
   }
   const { tokens, parts } = await outlineOf(source.toString());
   const start = section === undefined ? 0 : tokens.findIndex((token) => parts.get(token)?.id === section);
   if (start === -1) {
     const ids = tokens.flatMap((token) => parts.get(token)?.id ?? []).join(", ");
-    throw new UsageError(`${page} has no section ${JSON.stringify(section)}; it has ${ids}`);
+    throw new UsageError(`${page} has no section ${JSON.stringify(section)}`, { advice: `it has ${ids}` });
   }
   const depths = tokens.map((token) => parts.get(token)?.depth ?? Number.POSITIVE_INFINITY);
   const end = depths.findIndex(

@@ -10,6 +10,7 @@ import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { defineCommand } from "../support/command.ts";
 import { InstalledService } from "../support/installed-service.ts";
+import { openAgentAccess, PEER_TLS_FLAGS } from "../support/open-agents.ts";
 
 const FLAGS = {
   Output: {
@@ -27,6 +28,7 @@ const FLAGS = {
     cert: withAlias("discovery-cert", text("client certificate (PEM)", "", "FILE")),
     key: withAlias("discovery-key", text("private key for --cert (PEM)", "", "FILE")),
   },
+  "Agents, if the members have their own peer CA": PEER_TLS_FLAGS,
 };
 
 const HELP = `quorate doctor: diagnose a cluster that does not form or is unhealthy
@@ -35,7 +37,7 @@ Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 
 A TARGET is one of:
 
-  http://10.0.1.5:8087/d1f3…          a discovery URL, or a join URL with or without its secret
+  http://10.0.1.5:8087/d1f3…          a discovery URL, or a join URL; with its secret, the agents are asked too
   https://discovery.example.com       a discovery service: its certificate, ports and DNS delegation
   example.com                         a --discovery-srv domain
   http://10.0.1.11:2379,…             client URLs of members
@@ -69,7 +71,13 @@ export const doctor = defineCommand({
     const local = installed?.address();
     const sections = await diagnose(
       subject,
-      { tls, timeoutMs, nameServers: values.nameServer, secret: secretFrom(values.secretFile) },
+      {
+        tls,
+        timeoutMs,
+        nameServers: values.nameServer,
+        secret: secretFrom(values.secretFile),
+        openAgents: (key, dataDir) => openAgentAccess(key, { ...values, dataDir }),
+      },
       local && { url: local.url, certFile: local.caFile, publicUrl: installed?.options().publicUrl },
     );
     process.stdout.write(

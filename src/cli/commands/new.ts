@@ -16,7 +16,7 @@ import {
 const FLAGS = {
   Token: {
     size: integer("number of members; usually 3 or 5", 3, 1, 1000),
-    signed: boolean("create a signed token, whose cluster can replace members; needs quorate join or node"),
+    signed: boolean("create a signed token, whose cluster can replace members; needs quorate join"),
     "founding-window": duration(
       "how long machines may found a signed token's cluster",
       "24h",
@@ -57,9 +57,9 @@ export const newToken = defineCommand({
     if (given.has("founding-window") && !values.signed)
       throw new UsageError("--founding-window needs --signed");
     if (values.signed && values.ownerKeyFile !== "")
-      throw new UsageError(
-        "a signed token has no owner key, because its secret does that job; remove --owner-key-file",
-      );
+      throw new UsageError("a signed token has no owner key, because its secret does that job", {
+        advice: "remove --owner-key-file",
+      });
     const installed = installedIfReadable(given);
     const service = serviceClient(values, installed);
     const server = installed?.address().url ?? values.server;
@@ -69,7 +69,8 @@ export const newToken = defineCommand({
         : String(readFileOf("key", values.idempotencyKeyFile)).trim();
     if (idempotencyKey === undefined && existsSync(values.ownerKeyFile))
       throw new UsageError(
-        `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key; choose a new file`,
+        `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key`,
+        { advice: "choose a new file" },
       );
     const { url, warning, ownerKey } = await service.create({
       size: values.size,

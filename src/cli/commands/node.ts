@@ -3,19 +3,19 @@
  * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
-import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { nodeHelpGroups } from "#etcd/config/node-help.ts";
 import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { forgetProxy, openDataDir } from "#etcd/data-dir/data-dir.ts";
-import { assert } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
 import { loadLate } from "#lib/load-late.ts";
+import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
@@ -26,7 +26,7 @@ import { earlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { refuseRemoved } from "#tools/removed-commands.ts";
-import { type Command, EXIT_FULL, printHelp } from "../support/command.ts";
+import { type Command, printHelp } from "../support/command.ts";
 import { helpText } from "../support/manual.ts";
 import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
@@ -63,6 +63,7 @@ export const node: Command = {
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
   variableFlags: { OWN_FLAGS },
   async run(argv, warnings) {
+    ignoreOutputErrors();
     refuseRemoved(`quorate node ${argv[0]}`);
     const early = earlyLogger();
     const config = readConfig(argv, early);
@@ -78,8 +79,8 @@ export const node: Command = {
     const logger = log.logger.named(CALLER);
     logRuntimeProblems(logger);
     logClockJumps(logger);
-    logger.info("Running: ", { args: ["quorate", "node", ...hideArguments(argv)] });
-    return runNode(config, log);
+    logger.info(MSG.running, { args: ["quorate", "node", ...hideArguments(argv)] });
+    return runUntilStopped(config, log, (signal) => start(config, log, signal));
   },
 };
 
@@ -102,13 +103,25 @@ function failedFlags(error: unknown, early: Logger): number {
   }
   if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
   if (error.code === "variable_shadowed") early.fatal(error.message);
-  else early.warn("failed to verify flags", { error });
-  if (error.code === "advertise_client_urls") early.warn("advertise client URLs are not set", { error });
+  else early.warn(MSG.invalidFlags, { error });
+  if (error.code === "advertise_client_urls") early.warn(MSG.noClientUrls, { error });
   return 1;
 }
 
+/** Runs the proxy that `quorate join` falls back to. It never starts a member, even if the directory has a member's data. */
+export function runProxy(config: NodeConfig, peerUrls: readonly string[]): Promise<number> {
+  useNameServers(config.nameServers);
+  forgetProxy(config.dataDir);
+  const log = new NodeLog(config);
+  return runUntilStopped(config, log, () => asProxy(config, () => Promise.resolve(peerUrls), log));
+}
+
 /** Runs a member or a proxy. A signal ends the process, and any other end returns the exit code. */
-export async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
+async function runUntilStopped(
+  config: NodeConfig,
+  log: NodeLog,
+  open: (signal: AbortSignal) => Promise<Serving>,
+): Promise<number> {
   const logger = log.logger.named(CALLER);
   const starting = new AbortController();
   const signalled = stopSignal((second) => {
@@ -117,47 +130,28 @@ export async function runNode(config: NodeConfig, log: NodeLog): Promise<number>
   });
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
-  const join =
-    config.hasJoinUrl && config.proxy === "off" ? await import("#agent/native-join.ts") : undefined;
-  const guard = join?.guardNode(config, log.logger, starting.signal);
-  const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
-  // Each further round follows a recovery, which needs the member stopped.
-  for (;;) {
-    const recovery = new AbortController();
-    let serving: Serving;
-    const mustStop = once(recovery.signal, "abort").then(() => undefined);
-    try {
-      await guard?.settle();
-      void guard?.watch().then((isDue) => isDue && recovery.abort());
-      const signal = AbortSignal.any([starting.signal, recovery.signal]);
-      if (guard !== undefined) await join?.checkNode(config, log.logger, signal, guard);
-      serving = await start(guard ? { ...config, forceNewCluster: false } : config, log, signal);
-    } catch (error) {
-      if (starting.signal.aborted) return abandonStart(await signalled, logger);
-      if (recovery.signal.aborted) continue;
-      guard?.close();
-      if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-      logStartFailure(error, config, logger.named("node/start-failure"));
-      return error.code === "not_needed" ? EXIT_FULL : 1;
-    }
-    if (!recovery.signal.aborted) await systemd.notify("READY=1");
-    // Otherwise the compile cache is written only if the process exits normally.
-    flushCompileCache();
-
-    const first = await Promise.race([signalled, mustStop, serving.stopped]);
-    if (first === undefined) {
-      await serving.stop();
-      continue;
-    }
-    guard?.close();
-    await systemd.notify("STOPPING=1");
-    if (typeof first === "string") {
-      logSignal(first, logger);
-      await serving.stop();
-      endBySignal(first);
-    }
-    return exitCode(first, logger);
+  let serving: Serving;
+  try {
+    serving = await open(starting.signal);
+  } catch (error) {
+    if (starting.signal.aborted) return abandonStart(await signalled, logger);
+    if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
+    logStartFailure(error, config, logger.named("node/start-failure"));
+    return 1;
   }
+  const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
+  await systemd.notify("READY=1");
+  // Otherwise the compile cache is written only if the process exits normally.
+  flushCompileCache();
+
+  const first = await Promise.race([signalled, serving.stopped]);
+  await systemd.notify("STOPPING=1");
+  if (typeof first === "string") {
+    logSignal(first, logger);
+    await serving.stop();
+    endBySignal(first);
+  }
+  return exitCode(first, logger);
 }
 
 function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
@@ -174,10 +168,9 @@ function exitCode(reason: StopReason, logger: Logger): number {
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
   const logger = log.logger.named(CALLER);
-  if (config.hasJoinUrl && config.proxy === "off") forgetProxy(config.dataDir);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
-    return asProxy(config, () => findPeers(config, proxyTools(log, signal)), log);
+    return asProxy(config, () => proxyPeerUrls(config, proxyTools(log, signal)), log);
   }
   const member = await startMember(config, log, signal);
   if (!("peerUrls" in member)) return member;
@@ -189,13 +182,6 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
     );
   }
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
-}
-
-async function findPeers(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
-  if (!config.hasJoinUrl) return proxyPeerUrls(config, tools);
-  const found = await (await import("#agent/native-join.ts")).bootstrapOrReplace(config, tools);
-  assert(found.type === "proxy", () => "a node with --proxy became a member");
-  return found.peerUrls;
 }
 
 /** A proxy queries members over its own connections, so it needs no peer client here. */
@@ -220,7 +206,7 @@ async function asProxy(
   // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
   process.removeAllListeners("uncaughtException");
   process.on("uncaughtException", (error) => logBug(log.logger.named(CALLER), "unknown", error));
-  log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
+  log.logger.named(CALLER).info(MSG.proxyReady, { "client-urls": proxy.clientUrls });
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }
 

@@ -56,14 +56,14 @@ const copy = defineCommand({
     "# Restore a backup\nquorate registry copy --from registry.db --to quorate-data",
   ],
   async run({ from, to, toPrefix, live, ...access }) {
-    if (from === "" || to === "") throw new UsageError(`missing --from or --to; usage: ${USAGE}`);
+    if (from === "" || to === "")
+      throw new UsageError("missing --from or --to", { advice: `usage: ${USAGE}` });
     const source = addressOf(from, access);
     const target = addressOf(to, { ...access, storePrefix: toPrefix || access.storePrefix });
     if ("file" in source && !existsSync(source.file))
-      throw new RefusedError(
-        "registry_missing",
-        `there is no registry in ${from}; set --from to a data directory, a backup or a URL`,
-      );
+      throw new RefusedError("registry_missing", `there is no registry in ${from}`, {
+        advice: "set --from to a data directory, a backup or a URL",
+      });
     const line = new ProgressLine(process.stderr, () => performance.now());
     const { summary } = await copyBetween(source, target, {
       isLive: live,

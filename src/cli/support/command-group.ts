@@ -31,9 +31,9 @@ export function commandGroup(
         );
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
       if (entry !== undefined) return entry.run(rest, warnings);
-      const hint =
-        suggestion("", first, Object.keys(entries)) || `; \`quorate ${name} --help\` lists the commands`;
-      throw new UsageError(`unknown command ${JSON.stringify(first)}${hint}`);
+      const advice =
+        suggestion("", first, Object.keys(entries)) ?? `\`quorate ${name} --help\` lists the commands`;
+      throw new UsageError(`unknown command ${JSON.stringify(first)}`, { advice });
     },
   };
 }

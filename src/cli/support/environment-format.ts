@@ -32,7 +32,8 @@ function refuseWhiteSpace(name: string, value: string): void {
   if (part === undefined) return;
   throw new RefusedError(
     "value_malformed",
-    `${name} has white space in ${JSON.stringify(truncate(part, 80))}, which a shell could run as a command; if you trust that member, use --format export or json`,
+    `${name} has white space in ${JSON.stringify(truncate(part, 80))}, which a shell could run as a command`,
+    { advice: "if you trust that member, use --format export or json" },
   );
 }
 

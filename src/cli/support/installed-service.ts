@@ -53,7 +53,9 @@ export class InstalledService {
     try {
       return readServeOptions([], { QUORATE_DATA: dataDir, ...variables }) as ServeOptions;
     } catch (error) {
-      throw error instanceof UsageError ? new UsageError(`${settings}: ${error.message}`) : error;
+      throw error instanceof UsageError
+        ? new UsageError(`${settings}: ${error.problem}`, { advice: error.advice })
+        : error;
     }
   }
 
@@ -80,9 +82,9 @@ export class InstalledService {
     const file = this.options().access.adminKeyFile;
     const [first] = file === undefined ? [] : parseKeys(file, read(unitPath(file)));
     if (first !== undefined) return first.key;
-    throw new UsageError(
-      `the service on this machine has no admin key; add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
-    );
+    throw new UsageError("the service on this machine has no admin key", {
+      advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
+    });
   }
 }
 
@@ -104,9 +106,10 @@ function read(file: string, ifMissing?: string): string {
     return readFileSync(file, "utf8");
   } catch (cause) {
     if (codeOf(cause) === "ENOENT" && ifMissing !== undefined) return ifMissing;
-    const reason =
-      codeOf(cause) === "EACCES" ? "permission denied; run this command with sudo" : messageOf(cause);
+    const isDenied = codeOf(cause) === "EACCES";
+    const reason = isDenied ? "permission denied" : messageOf(cause);
     throw new EnvironmentError("file_unreadable", `cannot read ${file} of the installed service: ${reason}`, {
+      advice: isDenied ? "run this command with sudo" : undefined,
       cause,
     });
   }

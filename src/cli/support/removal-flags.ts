@@ -17,7 +17,8 @@ export const removalFlags = (timeout: string) => ({
 /** A request to the service fails with this signal's reason. `removeMembers` explains the timeout of its own steps. */
 export function deadlineAfter(timeoutMs: number): AbortSignal {
   const deadline = new AbortController();
-  const message = `not finished after ${formatDuration(timeoutMs)}: the discovery service does not answer; it is safe to repeat the command`;
-  setTimeout(() => deadline.abort(new EnvironmentError("timeout", message)), timeoutMs).unref();
+  const problem = `not finished after ${formatDuration(timeoutMs)}: the discovery service does not answer`;
+  const advice = "it is safe to repeat the command";
+  setTimeout(() => deadline.abort(new EnvironmentError("timeout", problem, { advice })), timeoutMs).unref();
   return deadline.signal;
 }

@@ -98,9 +98,9 @@ export function readKey(file = ""): string | undefined {
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];
   if (key !== undefined) return key;
-  throw new UsageError(
-    `--access-key-file ${file} must contain exactly one key, as KEY or NAME KEY; for a TLS key, use --discovery-cert and --discovery-key`,
-  );
+  throw new UsageError(`--access-key-file ${file} must contain exactly one key, as KEY or NAME KEY`, {
+    advice: "for a TLS key, use --discovery-cert and --discovery-key",
+  });
 }
 
 /** Returns the base URL without a trailing slash. */

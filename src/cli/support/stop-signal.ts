@@ -1,4 +1,5 @@
 /** Handles the signals that stop a server. */
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
@@ -35,7 +36,7 @@ export function stopSignal(
 /** Logs the signal with etcd's line. */
 export function logSignal(signal: NodeJS.Signals, logger: Logger): void {
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";
-  logger.named("cli/support/stop-signal").info("received signal; shutting down", { signal: name });
+  logger.named("cli/support/stop-signal").info(MSG.signalReceived, { signal: name });
 }
 
 /**

@@ -16,11 +16,14 @@ export class SystemdNotifier {
   readonly #environment: Environment;
   readonly #logger: Logger;
   readonly #program: string;
+  /** `quorate join` sets MAINPID for its child, as systemd does for the other processes of a unit. */
+  readonly #mainPid: number;
 
   constructor(environment: Environment, logger: Logger, program = "systemd-notify") {
     this.#environment = environment;
     this.#logger = logger;
     this.#program = program;
+    this.#mainPid = Number(environment["MAINPID"]) || process.pid;
   }
 
   /**
@@ -29,10 +32,17 @@ export class SystemdNotifier {
    */
   async notify(state: "READY=1" | "STOPPING=1"): Promise<void> {
     if ((this.#environment["NOTIFY_SOCKET"] ?? "") === "") return;
+    // An agent also stops its member for a recovery, and systemd must not stop the unit then.
+    if (state === "STOPPING=1" && this.#mainPid !== process.pid) return;
     this.#logger.info("notifying init daemon", { state });
     if (await this.#send(state)) this.#logger.info("successfully notified init daemon", { state });
+    if (state === "READY=1") this.startWatchdog();
+  }
+
+  /** Starts the pings without reporting readiness. Does nothing unless the unit has `WatchdogSec=`. */
+  startWatchdog(): void {
     const watchdogMs = watchdogMsOf(this.#environment);
-    if (state === "READY=1" && watchdogMs !== undefined) void this.#ping(watchdogMs / PINGS_PER_WATCHDOG);
+    if (watchdogMs !== undefined) void this.#ping(watchdogMs / PINGS_PER_WATCHDOG);
   }
 
   /** Continues during shutdown, until the process exits. */
@@ -47,7 +57,7 @@ export class SystemdNotifier {
   #send(state: string): Promise<boolean> {
     const options = { timeout: TIMEOUT_MS, env: { ...this.#environment } };
     return new Promise((resolve) => {
-      execFile(this.#program, [`--pid=${process.pid}`, state], options, (error, _stdout, stderr) => {
+      execFile(this.#program, [`--pid=${this.#mainPid}`, state], options, (error, _stdout, stderr) => {
         if (error !== null) {
           this.#logger.error("failed to notify systemd for readiness", {
             state,

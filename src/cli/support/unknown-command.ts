@@ -3,19 +3,12 @@ import { UsageError } from "#lib/errors.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import { COMMANDS as CTL_COMMANDS } from "#tools/ctl/commands.ts";
 
-const STATUS =
-  "use `quorate ctl endpoint status` for a cluster, `quorate token show` for a token, or `quorate doctor`";
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
 
 /** Words of etcdctl, etcdutl and habit that are not first-level commands of `quorate ctl`. */
 const POINTERS: ReadonlyMap<string, string> = new Map([
-  ["status", STATUS],
   ["health", "use `quorate ctl endpoint health`, or `quorate doctor` to find the cause of a problem"],
-  [
-    "restore",
-    "use `quorate ctl snapshot restore` for a cluster, or `quorate registry copy` for the service's registry",
-  ],
   ["hashkv", "use `quorate ctl endpoint hashkv`"],
   ["compact", "use `quorate ctl compaction`"],
   ["set", "use `quorate ctl put`"],
@@ -34,8 +27,8 @@ const POINTERS: ReadonlyMap<string, string> = new Map([
 
 export function unknownCommand(word: string, known: readonly string[]): UsageError {
   const pointer = Object.hasOwn(CTL_COMMANDS, word) ? `use \`quorate ctl ${word}\`` : POINTERS.get(word);
-  const hint = pointer === undefined ? suggestion("", word, known) : `; ${pointer}`;
-  return new UsageError(
-    `unknown command ${JSON.stringify(word)}${hint || "; `quorate --help` lists the commands"}`,
-  );
+  const hint = pointer ?? suggestion("", word, known);
+  return new UsageError(`unknown command ${JSON.stringify(word)}`, {
+    advice: hint ?? "`quorate --help` lists the commands",
+  });
 }

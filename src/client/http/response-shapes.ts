@@ -23,6 +23,7 @@ const SUMMARY = {
   created_by: optionalText,
   reported_at: optionalText,
   problem: optionalText,
+  advice: optionalText,
 };
 
 const MEMBER = objectWith<StatusMember>({
@@ -64,6 +65,18 @@ const STATUS = {
   cluster_id: optionalText,
   problems: optional(listOf(isText)),
   last_backup_at: optionalText,
+  announcements: optional(
+    listOf(
+      objectWith({
+        name: isText,
+        peer_urls: listOf(isText),
+        agent_port: optional(Number.isSafeInteger),
+        kind: isText,
+        reason: isText,
+        time: isText,
+      }),
+    ),
+  ),
   signed: optional(SIGNED),
 };
 

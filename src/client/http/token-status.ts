@@ -20,8 +20,7 @@ export async function requestStatus(service: TokenService): Promise<JsonObject> 
 }
 
 export function noStatus(url: URL): RefusedError {
-  return new RefusedError(
-    "no_status",
-    `${url.origin} does not show the status of tokens; use a token from a current \`quorate serve\``,
-  );
+  return new RefusedError("no_status", `${url.origin} does not show the status of tokens`, {
+    advice: "use a token from a current `quorate serve`",
+  });
 }

@@ -13,7 +13,8 @@ export function parseTokenUrl(text: string): URL {
   const refuse = (what: string): never => {
     throw new RefusedError(
       "token_url",
-      `${JSON.stringify(hideSecrets(text))} is not a discovery URL: ${what}; get one with \`quorate new\``,
+      `${JSON.stringify(hideSecrets(text))} is not a discovery URL: ${what}`,
+      { advice: "get one with `quorate new`" },
     );
   };
   const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");

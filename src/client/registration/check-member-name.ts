@@ -12,5 +12,7 @@ export function checkMemberName(name: string): void {
   if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   const [, problem] = PROBLEMS.find(([pattern]) => pattern.test(name)) ?? [];
   if (problem !== undefined)
-    throw new UsageError(`--name ${JSON.stringify(name)} contains ${problem}; choose a name such as infra1`);
+    throw new UsageError(`--name ${JSON.stringify(name)} contains ${problem}`, {
+      advice: "choose a name such as infra1",
+    });
 }

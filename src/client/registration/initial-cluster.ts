@@ -30,8 +30,8 @@ export function readMemberValue(value: string): { readonly name: string; readonl
     if (name === "" || !isPeerUrl(url)) {
       throw new RefusedError(
         "value_malformed",
-        `discovery: invalid URL: ${JSON.stringify(piece)} was registered, but NAME=http://HOST:PORT was expected; restart` +
-          " all members with a new token",
+        `discovery: invalid URL: ${JSON.stringify(piece)} was registered, but NAME=http://HOST:PORT was expected`,
+        { advice: "restart all members with a new token" },
       );
     }
     return { name, url };
@@ -69,16 +69,16 @@ export function duplicateName(
 ): RefusedError {
   return new RefusedError(
     "duplicate_name",
-    `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ${others.join(",")}; give each member a unique` +
-      settingName(" --name", " name"),
+    `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ${others.join(",")}`,
+    { advice: "give each member a unique" + settingName(" --name", " name") },
   );
 }
 
 export function duplicateUrl(url: string, some: string, other: string): RefusedError {
   return new RefusedError(
     "duplicate_url",
-    `discovery: cluster has duplicate url: ${url} is advertised by ${JSON.stringify(some)} and by ${JSON.stringify(other)}; give each member a` +
-      " unique peer URL",
+    `discovery: cluster has duplicate url: ${url} is advertised by ${JSON.stringify(some)} and by ${JSON.stringify(other)}`,
+    { advice: "give each member a unique peer URL" },
   );
 }
 

@@ -25,9 +25,12 @@ export class ClusterFullError extends RefusedError {
     const values = voters.map(({ value }) => value);
     super(
       "cluster_full",
-      `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first; to grow the ` +
-        "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
-        `new\`; ${ADOPT_ADVICE}`,
+      `discovery: cluster is full: the token is for ${plural(values.length, "member")}, and ${values.join(",")} registered first`,
+      {
+        advice:
+          "to grow the running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
+          `new\`; ${ADOPT_ADVICE}`,
+      },
     );
     this.values = values;
   }
@@ -61,15 +64,20 @@ export function checkNoConflict(self: Registrant, members: readonly Registration
 export function memberRemoved(name: string): RefusedError {
   return new RefusedError(
     "member_removed",
-    `the registration of ${JSON.stringify(name)} was deleted from the token; restart the member to register again`,
+    `the registration of ${JSON.stringify(name)} was deleted from the token`,
+    { advice: "restart the member to register again" },
   );
 }
 
 export function duplicateId(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
-    `discovery: found duplicate id: ${id} is already registered: ${cause}; check --data-dir; if the member lost its data, ` +
-      "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL; " +
-      ADOPT_ADVICE,
+    `discovery: found duplicate id: ${id} is already registered: ${cause}`,
+    {
+      advice:
+        "check --data-dir; if the member lost its data, " +
+        "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL; " +
+        ADOPT_ADVICE,
+    },
   );
 }

@@ -1,5 +1,7 @@
 /** Bootstraps with a discovery token over the v2 or the v3 protocol, and logs the progress in etcd's wording. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
@@ -54,14 +56,14 @@ export function clusterByToken(
     previous = current;
     for (const name of names.filter((each) => !logged.has(each))) {
       logged.add(name);
-      if (name === member.name) info("found self from discovery server", { self, name });
-      else info("found peer from discovery server", { peer: name });
+      if (name === member.name) info(MSG.foundSelf, { self, name });
+      else info(MSG.foundPeer, { peer: name });
     }
     const found = { "found-peers": names.length };
     const missing = { "needed-peers": size - names.length, ...(hint !== undefined && { hint }) };
     const own = member.name !== "" && !logged.has(member.name) && { registering: true };
-    if (names.length >= size) info("found all needed peers from discovery server", found);
-    else info("found peers from discovery server; waiting for more", { ...found, ...missing, ...own });
+    if (names.length >= size) info(MSG.foundAllPeers, found);
+    else info(MSG.waitingForPeers, { ...found, ...missing, ...own });
   });
 }
 

@@ -1,5 +1,5 @@
 /** Reads a join URL, `SERVER/TOKEN#SECRET`. No error quotes the secret. */
-import { RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { tokenIn } from "../http/token-url.ts";
@@ -23,16 +23,17 @@ export function readJoinUrl(text: string, secret?: string): JoinUrl {
   const given = fragment.length > 0 ? fragment.join("#") : secret;
   if (!SIGNED_TOKEN.test(token)) {
     if (given === undefined || given === "") return { url, key: undefined };
-    refuse(
-      `a secret was given, but ${url} is not a signed token; copy the whole join URL again, or remove the secret`,
-    );
+    refuse(`a secret was given, but ${url} is not a signed token`, {
+      advice: "copy the whole join URL again, or remove the secret",
+    });
   }
   if (given === undefined)
-    refuse(
-      `${url} is a signed token, but its secret is missing; use the whole join URL, or set --secret-file`,
-    );
+    refuse(`${url} is a signed token, but its secret is missing`, {
+      advice: "use the whole join URL, or set --secret-file",
+    });
   const key = new TokenKey(given);
-  if (key.token !== token) refuse(`the secret does not belong to ${url}; copy the whole join URL again`);
+  if (key.token !== token)
+    refuse(`the secret does not belong to ${url}`, { advice: "copy the whole join URL again" });
   return { url, key };
 }
 
@@ -49,12 +50,11 @@ export function withSecret(text: string, secret: string | undefined): string {
 /** @throws RefusedError token_url for a signed token, which etcd's discovery protocols do not serve. */
 export function refuseSigned(text: string): void {
   if (isSigned(text))
-    throw new RefusedError(
-      "token_url",
-      'this is a signed token, which only `quorate join` and `quorate node` can use; run `quorate join --discovery "$JOIN_URL" -- etcd …`',
-    );
+    throw new RefusedError("token_url", "this is a signed token, which only `quorate join` can use", {
+      advice: 'run `quorate join --discovery "$JOIN_URL" -- etcd …`',
+    });
 }
 
-function refuse(message: string): never {
-  throw new RefusedError("bad_secret", message);
+function refuse(problem: string, options?: AdviceOptions): never {
+  throw new RefusedError("bad_secret", problem, options);
 }

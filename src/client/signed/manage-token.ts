@@ -1,9 +1,13 @@
 /** The operator's changes to a signed token. Each can throw the errors of `SignedToken`, including `wrong_clock`. */
 
-import { type Reporter, readIfKnown, repeatIfStale } from "#agent/token/report-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
 import { nextReport, type ReportContent, votersIn } from "./next-report.ts";
+import { readIfKnown } from "./read-if-known.ts";
+import { repeatIfStale } from "./repeat-if-stale.ts";
+import type { SignedToken } from "./signed-token.ts";
+
+type ManagedToken = Pick<SignedToken, "read" | "post" | "checkClock">;
 
 /** The default founding window of a new token. */
 export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
@@ -13,7 +17,7 @@ export const OPEN_TOKEN_SIZE =
 
 /** Signs a descriptor that lets machines found the cluster for `windowMs`. The read only learns the service's time. */
 export async function createToken(
-  token: Reporter["token"],
+  token: ManagedToken,
   settings: TokenSettings,
   windowMs: number,
 ): Promise<void> {
@@ -28,23 +32,19 @@ export async function createToken(
  * @param mayShrink Whether the caller removes the surplus members afterwards.
  * @throws RefusedError incomplete before the first report, or size_out_of_range.
  */
-export function resizeToken(
-  token: Reporter["token"],
-  size: number,
-  mayShrink = false,
-): Promise<ReportContent> {
+export function resizeToken(token: ManagedToken, size: number, mayShrink = false): Promise<ReportContent> {
   return repeatIfStale(async () => {
     const { report } = await token.read();
     token.checkClock();
     if (report === undefined)
-      throw new RefusedError(
-        "incomplete",
-        "the token's cluster has not reported yet; start its founders first, or create a token of another size",
-      );
+      throw new RefusedError("incomplete", "the token's cluster has not reported yet", {
+        advice: "start its founders first, or create a token of another size",
+      });
     if (size < votersIn(report) && !mayShrink)
       throw new RefusedError(
         "size_out_of_range",
-        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}; shrink it with \`quorate token resize\``,
+        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}`,
+        { advice: "shrink it with `quorate token resize`" },
       );
     const time = Date.now();
     const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);
@@ -55,7 +55,7 @@ export function resizeToken(
 }
 
 /** Reads the token first, to compare this machine's clock with the service's. @throws the errors of `SignedToken`. */
-export async function deleteToken(token: Reporter["token"]): Promise<void> {
+export async function deleteToken(token: ManagedToken): Promise<void> {
   await token.read();
   token.checkClock();
   await token.post({ purpose: "deletion", time: Date.now() });

@@ -62,11 +62,17 @@ export function nextReport(
     clusterId,
     generation,
     sequence,
-    members,
+    members: members.map((member) => keepAgentPort(member, last)),
     health: last?.clusterId === clusterId ? last.health : undefined,
     lastBackup,
     backupFailure,
   };
+}
+
+/** etcd's member list has no agent ports, so each member keeps the one in the last report. */
+function keepAgentPort(member: ReportedMember, last: Report | undefined): ReportedMember {
+  const agentPort = member.agentPort ?? last?.members.find(({ id }) => id === member.id)?.agentPort;
+  return agentPort === undefined ? member : { ...member, agentPort };
 }
 
 /** Whether the service already shows what `next` says, in the report that directly precedes it. */

@@ -6,7 +6,7 @@ import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 
 /** By path: what a pipe has delivered, because it does so only once. A file is read again, so that it can be corrected. */
-export const pipedSecrets = new Map<string, string>();
+const pipedSecrets = new Map<string, string>();
 
 /**
  * Either source may hold the whole join URL, and end with a newline.
@@ -26,7 +26,8 @@ function read(file: string): string {
   } catch (cause) {
     throw new RefusedError(
       "bad_secret",
-      `cannot read --secret-file ${hideSecrets(file)} (${codeOf(cause)}); it must name a file that this user can read`,
+      `cannot read --secret-file ${hideSecrets(file)} (${codeOf(cause)})`,
+      { advice: "it must name a file that this user can read" },
     );
   }
 }

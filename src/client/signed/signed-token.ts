@@ -2,10 +2,11 @@
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
+import { CHALLENGE_HEADER, CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
 import type { TokenKey, Unsigned } from "#wire/signed/token-key.ts";
 import { excerpt } from "../http/excerpt.ts";
 import { isTemporary, type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
+import { ServiceClock } from "./service-clock.ts";
 import { type VerifiedState, verifyState } from "./verify-state.ts";
 
 const REFUSALS: Readonly<Record<number, ErrorCode>> = {
@@ -15,6 +16,10 @@ const REFUSALS: Readonly<Record<number, ErrorCode>> = {
   410: "token_retired",
 };
 const CAUSE_LENGTH_MAX = 400;
+/** The service chooses this part of what we sign, so anything else is ignored. */
+const CHALLENGE = /^[\w-]{1,64}$/;
+/** A check of the members that is closer than this to its report's time was made for that report. */
+const CHECK_AGE_MS_MAX = 60_000;
 
 /**
  * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_retired`
@@ -27,6 +32,11 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
   readonly #service: TokenService;
   /** How far this machine's clock was ahead of the service's at the last response, in milliseconds. */
   #aheadMs = 0;
+  readonly #clock = new ServiceClock();
+  /** Undefined until the service has answered. */
+  #challenge: string | undefined;
+  /** The time of the check in the last report that the service has shown. */
+  #shownCheckTime: number | undefined;
 
   /** @param service Its URL is the token's, and its key is a creation key. */
   constructor(service: TokenService, key: Key) {
@@ -38,10 +48,23 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     return this.#request({ method: "GET" });
   }
 
-  /** Signs and sends a message, or sends a signed one again. @returns the state afterwards. */
-  post(message: Unsigned | Envelope): Promise<VerifiedState> {
-    const body = JSON.stringify("signature" in message ? message : this.key.sign(message));
-    return this.#request({ method: "POST", headers: { "content-type": "application/json" }, body });
+  /**
+   * Binds a message to this service, signs it and sends it. A report or an announcement gets the service's time in
+   * place of its own. An envelope is sent as it is.
+   * @returns the state afterwards.
+   */
+  async post(message: Unsigned | Envelope): Promise<VerifiedState> {
+    if ("signature" in message) return this.#send(message);
+    if (this.#challenge === undefined) await this.#fetchChallenge();
+    try {
+      return await this.#send(this.#sign(message));
+    } catch (error) {
+      // If the token was created again, what a machine says about itself still holds. Other callers must look again.
+      const isAboutSender = message.purpose === "registration" || message.purpose === "announcement";
+      if (!isAboutSender || !hasCode(error, "report_stale")) throw error;
+      await this.#fetchChallenge();
+      return this.#send(this.#sign(message));
+    }
   }
 
   /**
@@ -53,8 +76,40 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     const difference = `${Math.round(Math.abs(this.#aheadMs) / 60_000)} minutes ${this.#aheadMs > 0 ? "ahead of" : "behind"}`;
     throw new RefusedError(
       "wrong_clock",
-      `this machine's clock says ${new Date().toISOString()}, which is ${difference} the discovery service's; correct the wrong clock, and try again`,
+      `this machine's clock says ${new Date().toISOString()}, which is ${difference} the discovery service's`,
+      { advice: "correct the wrong clock, and try again" },
     );
+  }
+
+  async #fetchChallenge(): Promise<void> {
+    try {
+      await this.read();
+    } catch (error) {
+      if (!hasCode(error, "token_unknown") && !hasCode(error, "token_retired")) throw error;
+    }
+  }
+
+  #sign(message: Unsigned): Envelope {
+    const to = { origin: this.#service.url.origin, challenge: this.#challenge ?? "" };
+    return this.key.sign({ ...this.#stamp(message), to });
+  }
+
+  /** The other messages keep their time, so that a service can neither move a founding window nor postdate a deletion. */
+  #stamp(message: Unsigned): Unsigned {
+    if (message.purpose !== "report" && message.purpose !== "announcement") return message;
+    const time = this.#clock.stamp(message.time);
+    if (message.purpose === "announcement" || message.health === undefined) return { ...message, time };
+    const { health } = message;
+    const ageMs = message.time - health.time;
+    // A repeated check already has the service's time, and must not become fresh again.
+    if (health.time === this.#shownCheckTime || Math.abs(ageMs) > CHECK_AGE_MS_MAX)
+      return { ...message, time };
+    return { ...message, time, health: { ...health, time: time - ageMs } };
+  }
+
+  #send(envelope: Envelope): Promise<VerifiedState> {
+    const body = JSON.stringify(envelope);
+    return this.#request({ method: "POST", headers: { "content-type": "application/json" }, body });
   }
 
   async #request(request: ServiceRequest): Promise<VerifiedState> {
@@ -62,18 +117,28 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     // A redirect would let the service send this machine to any address in its network.
     const response = await send(this.#service, { ...request, query: "signed", redirect: "manual" });
     const { status, headers, body } = response;
-    this.#aheadMs = Date.now() - Date.parse(headers["date"] ?? "") || 0;
+    const date = Date.parse(headers["date"] ?? "");
+    this.#aheadMs = Date.now() - date || 0;
+    if (date > 0) this.#clock.observe(date);
+    const challenge = headers[CHALLENGE_HEADER] ?? "";
+    if (CHALLENGE.test(challenge)) this.#challenge = challenge;
     this.retryAfterMs = Number(headers["retry-after"]) * 1000 || 0;
     const json = parseJsonObject(body);
     if (status === 200 && Array.isArray(json?.["registrations"])) {
       try {
-        return verifyState(this.key.token, json);
+        const state = verifyState(this.key.token, json, date || 0);
+        this.#challenge ??= "";
+        this.#shownCheckTime = state.report?.health?.time;
+        return state;
       } catch (cause) {
         if (!hasCode(cause, "bad_signature")) throw cause;
         throw new RefusedError(
           "bad_signature",
-          `${origin} sent a forged or damaged message (${messageOf(cause)}), so quorate ignores it; tell the service's operator, or move the token to another service with \`quorate adopt\``,
-          { cause },
+          `${origin} sent a forged or damaged message (${messageOf(cause)}), so quorate ignores it`,
+          {
+            advice: "tell the service's operator, or move the token to another service with `quorate adopt`",
+            cause,
+          },
         );
       }
     }
@@ -82,9 +147,8 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     if (isTemporary(response)) throw new EnvironmentError("service_unavailable", answer);
     if (status >= 400 && typeof cause === "string")
       throw new RefusedError(REFUSALS[status] ?? "refused_by_service", answer);
-    throw new RefusedError(
-      "not_a_service",
-      `${answer}; a signed token needs a current \`quorate serve\` at this address, and follows no redirect`,
-    );
+    throw new RefusedError("not_a_service", answer, {
+      advice: "a signed token needs a current `quorate serve` at this address, and follows no redirect",
+    });
   }
 }

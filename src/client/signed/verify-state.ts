@@ -2,12 +2,13 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { JsonObject } from "#lib/json-object.ts";
 import {
+  ANNOUNCEMENTS_MAX,
+  type Announcement,
   type Descriptor,
   type Envelope,
-  type Message,
+  isLive,
   type MessageOf,
   type Purpose,
-  RECOVERY_MESSAGES_MAX,
   type Report,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
@@ -18,8 +19,8 @@ export interface VerifiedState {
   readonly descriptor: Verified<Descriptor> | undefined;
   readonly registrations: readonly SignedRegistration[];
   readonly report: Verified<Report> | undefined;
-  /** Absent unless `quorate recover` has run lately. */
-  readonly recovery?: readonly Message[];
+  /** The announcements that have neither expired nor been withdrawn. */
+  readonly announcements?: readonly Announcement[];
   /** The service's wish for a fresh report, which nobody has signed. */
   readonly isReportDue?: boolean;
 }
@@ -27,10 +28,14 @@ export interface VerifiedState {
 /** The envelope lets a machine store the message, or send it again. */
 export type Verified<M> = M & { readonly envelope: Envelope };
 
-/** @throws RefusedError bad_signature, value_malformed */
+/**
+ * @param now The service's clock, in milliseconds since 1970. Without it, no announcement counts as expired.
+ * @throws RefusedError bad_signature, value_malformed
+ */
 export function verifyState(
   token: string,
-  { descriptor: first, registrations, report, recovery, reportDue }: JsonObject,
+  { descriptor: first, registrations, report, announcements, reportDue }: JsonObject,
+  now = 0,
 ): VerifiedState {
   const descriptor = first === undefined ? undefined : verifyAs("descriptor", token, first);
   // The limit keeps a service from making this machine check signatures without end.
@@ -41,8 +46,11 @@ export function verifyState(
     descriptor,
     registrations: founders.map((each) => verifyAs("registration", token, each)),
     report: report === undefined ? undefined : verifyAs("report", token, report),
-    ...(Array.isArray(recovery) && {
-      recovery: recovery.slice(0, RECOVERY_MESSAGES_MAX).map((each) => verifyMessage(token, each).message),
+    ...(Array.isArray(announcements) && {
+      announcements: announcements
+        .slice(0, ANNOUNCEMENTS_MAX)
+        .map((each) => verifyAs("announcement", token, each))
+        .filter((each) => isLive(each, now)),
     }),
     ...(reportDue === true && { isReportDue: true }),
   };

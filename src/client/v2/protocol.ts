@@ -1,6 +1,7 @@
 /** The v2 discovery client: performs the requests and pauses that `V2Registration` decides on. */
 
 import { unreachable } from "#lib/assert.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
 import { tokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
@@ -42,8 +43,8 @@ export function v2Protocol(
       if (proxyUrl !== undefined)
         logger.info("running proxy with discovery", { "proxy-url": redacted(proxyUrl) });
       const retry = (error: string, ms: number): void => {
-        logger.warn("failed to connect to discovery service", { ...logFields, error });
-        logger.info("retry connecting to discovery service", {
+        logger.warn(MSG.discoveryUnreachable, { ...logFields, error });
+        logger.info(MSG.discoveryRetry, {
           url: tokenUrl,
           reason: "cluster status check",
           backoff: `${(ms / 1000).toFixed(1)}s`,

@@ -148,11 +148,9 @@ export class V2Registration {
   #refused(response: TokenResponse & { readonly type: "refused" }, random: number): Step {
     const { errorCode, sentence } = response;
     if (errorCode === V2_ERROR.keyNotFound) {
-      throw new RefusedError(
-        "token_unknown",
-        `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` +
-          "members of the cluster",
-      );
+      throw new RefusedError("token_unknown", `${sentence}: the token does not exist or has expired`, {
+        advice: "get a new one with `quorate new` for all members of the cluster",
+      });
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
     if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(sentence, random);
@@ -229,6 +227,7 @@ function readSize(text: string): number {
   if (size > 0) return size;
   throw new RefusedError(
     "size_bad",
-    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; get a new token with \`quorate new\``,
+    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members`,
+    { advice: "get a new token with `quorate new`" },
   );
 }

@@ -6,6 +6,7 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
@@ -65,7 +66,7 @@ export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
             ? "register member itself"
             : "get cluster status from discovery service";
         logger.warn(`failed to ${action}`, { ...logFields, error });
-        logger.info("retry connecting to discovery service", {
+        logger.info(MSG.discoveryRetry, {
           ...logFields,
           reason,
           backoff: formatGoDuration(ms),
@@ -139,15 +140,16 @@ class V3Registration {
   async #list(): Promise<List> {
     const found = await readRegistry(this.#tools.rpc, this.#request.token);
     if (found === undefined && SIGNED_TOKEN.test(this.#request.token))
-      throw new RefusedError(
-        "size_missing",
-        'discovery: size key not found: this is a signed token; use `quorate join` or `quorate node` with --discovery "$JOIN_URL"',
-      );
+      throw new RefusedError("size_missing", "discovery: size key not found: this is a signed token", {
+        advice: 'use `quorate join` with --discovery "$JOIN_URL"',
+      });
     if (found === undefined) {
       throw new RefusedError(
         "size_missing",
-        `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired; get one with ` +
-          `\`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
+        `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired`,
+        {
+          advice: `get one with \`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
+        },
       );
     }
     return { ...found, size: readSize(found.size) };
@@ -221,6 +223,7 @@ function readSize(text: string): number {
   if (size > 0 && size <= SIZE_MAX) return size;
   throw new RefusedError(
     "size_bad",
-    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; create another token`,
+    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members`,
+    { advice: "create another token" },
   );
 }

@@ -72,7 +72,9 @@ export class Access {
   /** @throws RefusedError key_required, admin_disabled, too_many_requests. */
   admin(credentials: Credentials): Caller {
     if (this.adminKeys === undefined)
-      refuse("admin_disabled", "the admin API is disabled; start the service with --admin-key FILE");
+      refuse("admin_disabled", "the admin API is disabled", {
+        advice: "start the service with --admin-key FILE",
+      });
     return this.#authenticate(
       this.#adminName(credentials),
       credentials,
@@ -93,10 +95,9 @@ export class Access {
     if (keyName !== undefined) return { from, keyName };
     const authorize = (cluster: Cluster): void => {
       if (cluster.signed !== undefined)
-        refuse(
-          "key_required",
-          `the URL alone cannot change a signed token${wrongKeyNote(key)}; use \`quorate token delete JOIN_URL\`, or an admin key`,
-        );
+        refuse("key_required", `the URL alone cannot change a signed token${wrongKeyNote(key)}`, {
+          advice: "use `quorate token delete JOIN_URL`, or an admin key",
+        });
       this.#checkOwnerKey(cluster.ownerKeyHash, key);
     };
     return { from, authorize };
@@ -112,14 +113,14 @@ export class Access {
   #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
     if (hash === undefined) {
       if (this.#requiresOwnerKey)
-        refuse(
-          "key_required",
-          "this token has no owner key, so this request needs an admin key; ask the operator",
-        );
+        refuse("key_required", "this token has no owner key, so this request needs an admin key", {
+          advice: "ask the operator",
+        });
     } else if (!isOwnerKey(hash, key))
       refuse(
         "key_required",
-        `this request needs the owner key that came with the token${wrongKeyNote(key)}; ${SEND_KEY}, or ask the operator`,
+        `this request needs the owner key that came with the token${wrongKeyNote(key)}`,
+        { advice: `${SEND_KEY}, or ask the operator` },
       );
   }
 
@@ -128,11 +129,9 @@ export class Access {
     if (key === undefined || this.adminKeys === undefined) return undefined;
     const seconds = this.#wrongAdminKeys.secondsUntil(from, performance.now());
     if (seconds > 0)
-      throw new RetryLaterError(
-        "too_many_requests",
-        `too many wrong keys from your address; try again in ${seconds} s`,
-        seconds,
-      );
+      throw new RetryLaterError("too_many_requests", "too many wrong keys from your address", seconds, {
+        advice: `try again in ${seconds} s`,
+      });
     const keyName = this.adminKeys.nameOf(key);
     if (keyName === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
     return keyName;
@@ -147,10 +146,9 @@ export class Access {
     if (keyName !== undefined) return { from, keyName };
     const reason = need + wrongKeyNote(key);
     this.#events.keyRefused({ from }, reason);
-    return refuse(
-      "key_required",
-      `${reason}; ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
-    );
+    return refuse("key_required", reason, {
+      advice: `ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
+    });
   }
 }
 

@@ -1,6 +1,6 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
 import { hash, timingSafeEqual } from "node:crypto";
-import { EnvironmentError } from "#lib/errors.ts";
+import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { reloading } from "#wire/pki/reloading.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
@@ -69,17 +69,19 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
   for (const [at, line] of content.split("\n").entries()) {
     const [name = "", key, comment = "#"] = line.trim().split(/\s+/);
     if (name === "" || name.startsWith("#")) continue;
-    const invalid = (problem: string): Error =>
-      new EnvironmentError("key_unusable", `key file ${path}, line ${at + 1}: ${problem}`);
+    const invalid = (problem: string, options?: AdviceOptions): Error =>
+      new EnvironmentError("key_unusable", `key file ${path}, line ${at + 1}: ${problem}`, options);
     if (key === undefined || !comment.startsWith("#"))
       throw invalid("expected NAME KEY, separated by a space");
     if (!isLabel(name)) throw invalid(`expected a name of ${LABEL_SYNTAX}`);
     if (!isKey(key))
-      throw invalid(
-        "expected a key of 16 to 256 ASCII characters; create one with `head -c 24 /dev/urandom | base64`",
-      );
-    if (keys.has(key)) throw invalid("an earlier line has the same key; give each name its own");
-    if (keys.size === KEYS_MAX) throw invalid(`there are more than ${KEYS_MAX} keys; remove the unused ones`);
+      throw invalid("expected a key of 16 to 256 ASCII characters", {
+        advice: "create one with `head -c 24 /dev/urandom | base64`",
+      });
+    if (keys.has(key))
+      throw invalid("an earlier line has the same key", { advice: "give each name its own" });
+    if (keys.size === KEYS_MAX)
+      throw invalid(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
     keys.set(key, { name, key, digest: digestOf(key) });
   }
   return [...keys.values()];

@@ -22,10 +22,8 @@ export class RateLimit {
     const seconds = this.#buckets.take(from, this.#monotonicNow());
     if (seconds === 0) return;
     this.refused++;
-    throw new RetryLaterError(
-      "too_many_requests",
-      `too many new tokens from your address; try again in ${seconds} s`,
-      seconds,
-    );
+    throw new RetryLaterError("too_many_requests", "too many new tokens from your address", seconds, {
+      advice: `try again in ${seconds} s`,
+    });
   }
 }

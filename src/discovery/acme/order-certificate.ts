@@ -101,7 +101,7 @@ function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
         if (!(error instanceof UnreachableError)) throw error;
         // The client's own advice names flags of other commands.
         throw failure(
-          error.message.replace(/; .*/, ""),
+          error.problem,
           "check --acme-directory and HTTPS_PROXY; for a private CA, set SSL_CERT_FILE to its root certificate",
         );
       });
@@ -115,5 +115,5 @@ function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
 const detailOf = (problem: object | undefined): string =>
   problem !== undefined && "detail" in problem ? String(problem.detail) : "it gave no reason";
 
-const failure = (...parts: string[]): EnvironmentError =>
-  new EnvironmentError("certificate_not_issued", parts.join("; "));
+const failure = (problem: string, advice?: string): EnvironmentError =>
+  new EnvironmentError("certificate_not_issued", problem, { advice });

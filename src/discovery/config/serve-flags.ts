@@ -305,7 +305,9 @@ function check(
 ): void {
   const [extra] = rest;
   if (extra === "true" || extra === "false")
-    throw new UsageError(`unexpected argument "${extra}"; write a boolean flag as --NAME=${extra}`);
+    throw new UsageError(`unexpected argument "${extra}"`, {
+      advice: `write a boolean flag as --NAME=${extra}`,
+    });
   refuseArguments(rest);
   if (options.listenHttp.length === 0) throw new UsageError("--listen-http needs at least one address");
   refuseRepeated("--listen-http", options.listenHttp);
@@ -313,9 +315,9 @@ function check(
   if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
   if (usesAcme && !options.listenHttp.some(isExposed)) {
-    throw new UsageError(
-      "--public needs port 80 to obtain a certificate; add http://0.0.0.0:80 to --listen-http, or set --cert-file and --key-file",
-    );
+    throw new UsageError("--public needs port 80 to obtain a certificate", {
+      advice: "add http://0.0.0.0:80 to --listen-http, or set --cert-file and --key-file",
+    });
   }
   if (usesAcme && options.clientCertAuth)
     throw new UsageError("--client-cert-auth needs --cert-file and --key-file");
@@ -337,7 +339,7 @@ function check(
     throw new UsageError("--client-cert-auth needs an https:// address in --listen-http");
   }
   if (options.listenDns.length > 0 && options.dnsZone.length === 0) {
-    throw new UsageError("--dns-zone must not be empty; to disable DNS, use --listen-dns=");
+    throw new UsageError("--dns-zone must not be empty", { advice: "to disable DNS, use --listen-dns=" });
   }
 }
 
@@ -349,7 +351,7 @@ function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
     if (port === 0) continue;
     const canonical = isIP(host) === 0 ? host.toLowerCase() : ipaddr.parse(host).toString();
     const address = joinHostPort(canonical, port);
-    if (seen.has(address)) throw new UsageError(`${flag} lists ${address} twice; remove one`);
+    if (seen.has(address)) throw new UsageError(`${flag} lists ${address} twice`, { advice: "remove one" });
     seen.add(address);
   }
 }

@@ -98,7 +98,7 @@ function userOf(access: StoreAccess): EtcdStoreOptions["user"] {
   if (name + password + passwordFile === "") return undefined;
   if (name === "") throw new UsageError(`${sources} needs --store-user`);
   if (name.includes(":"))
-    throw new UsageError(`--store-user takes only a name; put the password in ${sources}`);
+    throw new UsageError("--store-user takes only a name", { advice: `put the password in ${sources}` });
   if ((password === "") === (passwordFile === ""))
     throw new UsageError(`--store-user needs either ${sources}`);
   return { name, password, passwordFile };
@@ -107,7 +107,7 @@ function userOf(access: StoreAccess): EtcdStoreOptions["user"] {
 /** This is not the flag's own parser, whose error would repeat a password in the URL. */
 function parseEndpoint(given: string): string {
   if (given.includes("@"))
-    throw new UsageError("an etcd endpoint must not contain credentials; use --store-user");
+    throw new UsageError("an etcd endpoint must not contain credentials", { advice: "use --store-user" });
   const endpoint = given.replace(/\/$/, "");
   if (dialTarget(endpoint) !== undefined) return endpoint;
   throw new UsageError(

@@ -5,7 +5,7 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { portInUse } from "#wire/server/port-in-use.ts";
 
@@ -66,15 +66,18 @@ function cannotListen(
   error: unknown,
 ): EnvironmentError {
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
-  const failures: Readonly<Record<string, readonly [ErrorCode, string]>> = {
+  const failures: Readonly<Record<string, readonly [ErrorCode, Problem]>> = {
     EADDRINUSE: ["port_taken", portInUse(port, "--listen-dns")],
     EACCES: [
       "listen_failed",
-      `this user may not use port ${port}; grant CAP_NET_BIND_SERVICE, or choose a port above 1023`,
+      {
+        problem: `this user may not use port ${port}`,
+        advice: "grant CAP_NET_BIND_SERVICE, or choose a port above 1023",
+      },
     ],
-    EADDRNOTAVAIL: ["address_absent", "this machine does not have that address"],
-    EAFNOSUPPORT: ["address_absent", "this machine has no IPv6"],
+    EADDRNOTAVAIL: ["address_absent", { problem: "this machine does not have that address" }],
+    EAFNOSUPPORT: ["address_absent", { problem: "this machine has no IPv6" }],
   };
-  const [code, reason] = failures[codeOf(error)] ?? ["listen_failed", messageOf(error)];
-  return new EnvironmentError(code, `${where}: ${reason}`, { cause: error });
+  const [code, { problem, advice }] = failures[codeOf(error)] ?? ["listen_failed", toProblem(error)];
+  return new EnvironmentError(code, `${where}: ${problem}`, { advice, cause: error });
 }

@@ -1,10 +1,12 @@
 /** The DNS server: UDP and TCP on every listen address, zone transfers and NOTIFY. */
+
 import { networkInterfaces } from "node:os";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Networks } from "#lib/networks.ts";
@@ -172,7 +174,7 @@ export class DnsServer {
         : await serveUdp(udp, inUdpLane(this.#respond), createStats(), onError);
 
     for (const { host, port } of this.#bound)
-      this.#logger.info("serving DNS", { address: joinHostPort(host, port), zones });
+      this.#logger.info(MSG.servingDns, { address: joinHostPort(host, port), zones });
     warnOfWildcards(this.#bound, this.#logger);
     if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackAddress(host)))
       this.#logger.warn(

@@ -1,6 +1,6 @@
 /** The admin API: `/admin/tokens` and `/admin/tokens/TOKEN`. Results are JSON, and errors are plain text. */
 
-import { messageOf, RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
 import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
 import { PAGE_TOKENS_MAX, type TokenDetails, type TokenList } from "#wire/discovery/admin-api.ts";
@@ -67,7 +67,7 @@ export function extendToken(services: HttpServices): HttpHandler {
     const token = tokenOf(c);
     const given = await parametersOf(c);
     const { extend } = readParameters(EXTEND_PARAMETERS, given);
-    if (given.size === 0) refuseParameter("the request changes nothing; send extend=DURATION");
+    if (given.size === 0) refuseParameter("the request changes nothing", { advice: "send extend=DURATION" });
     return details(services, c, await services.discovery.extend(token, extend, c.get("caller")));
   };
 }
@@ -101,19 +101,21 @@ export function readParameters<F extends FlagTable>(table: F, parameters: URLSea
   for (const [name, value] of parameters) {
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
     if (flag === undefined)
-      refuseParameter(`unknown parameter ${quote(name)}; expected ${Object.keys(table).join(", ")}`);
-    if (given.has(name)) refuseParameter(`${name} is repeated; give it once`);
+      refuseParameter(`unknown parameter ${quote(name)}`, {
+        advice: `expected ${Object.keys(table).join(", ")}`,
+      });
+    if (given.has(name)) refuseParameter(`${name} is repeated`, { advice: "give it once" });
     if (value.length > VALUE_LENGTH_MAX)
       refuseParameter(`${name} is longer than ${VALUE_LENGTH_MAX} characters`);
     try {
       given.set(name, flag.parse(value));
     } catch (error) {
-      refuseParameter(`${name} is ${quote(value)}; ${messageOf(error)}`);
+      refuseParameter(`${name} is ${quote(value)}`, { advice: messageOf(error) });
     }
   }
   return valuesOf(table, given);
 }
 
-function refuseParameter(message: string): never {
-  throw new RefusedError("bad_parameter", message);
+function refuseParameter(problem: string, options?: AdviceOptions): never {
+  throw new RefusedError("bad_parameter", problem, options);
 }

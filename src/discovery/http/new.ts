@@ -114,7 +114,9 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
 
 function single(name: string, values: readonly string[]): string | undefined {
   if (values.length > 1) {
-    throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times; give it once`);
+    throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times`, {
+      advice: "give it once",
+    });
   }
   return values[0];
 }
@@ -124,10 +126,9 @@ function sizeOf(given: string | undefined): number {
   if (given === undefined || given === "") return DEFAULT_SIZE;
   // An unsafe integer is rejected here, because the range error would quote a rounded value.
   if (!/^[+-]?\d+$/.test(given) || !Number.isSafeInteger(Number(given))) {
-    throw new RefusedError(
-      "size_malformed",
-      `size is ${quote(given)}; expected a whole number such as 3, 5 or 7`,
-    );
+    throw new RefusedError("size_malformed", `size is ${quote(given)}`, {
+      advice: "expected a whole number such as 3, 5 or 7",
+    });
   }
   return Number(given);
 }
@@ -136,20 +137,18 @@ function clientPortOf(given: string | undefined): number | undefined {
   if (given === undefined || given === "") return undefined;
   const port = Number(given);
   if (/^\d+$/.test(given) && port >= 1 && port <= PORT_MAX) return port;
-  throw new RefusedError(
-    "client_port_malformed",
-    `client-port is ${quote(given)}; expected a port from 1 to ${PORT_MAX}`,
-  );
+  throw new RefusedError("client_port_malformed", `client-port is ${quote(given)}`, {
+    advice: `expected a port from 1 to ${PORT_MAX}`,
+  });
 }
 
 /** Parses a declared member, such as `infra0=http://10.0.1.10:2380`. */
 function declarationOf(given: string): Declaration {
   const at = given.indexOf("=");
   if (at < 1 || at === given.length - 1) {
-    throw new RefusedError(
-      "bad_declaration",
-      `member is ${quote(given)}; expected NAME=URL, such as member=infra0=http://10.0.1.10:2380`,
-    );
+    throw new RefusedError("bad_declaration", `member is ${quote(given)}`, {
+      advice: "expected NAME=URL, such as member=infra0=http://10.0.1.10:2380",
+    });
   }
   return { name: given.slice(0, at), peerUrl: given.slice(at + 1) };
 }

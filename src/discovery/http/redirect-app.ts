@@ -2,7 +2,9 @@
  * Port 80 of a public service. It answers ACME challenges and redirects browsers. Programs get an error instead, because
  * one that followed a redirect would keep sending its token in clear text, and nobody would notice.
  */
+
 import { Hono } from "hono";
+import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
 import { pathOf } from "./key-path.ts";
@@ -20,7 +22,7 @@ export function createRedirectApp(publicUrl: string, certificate: PendingCertifi
   const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
   app.get("/.well-known/acme-challenge/:token", (c) => {
     const response = certificate?.challenges.get(c.req.path.slice(c.req.path.lastIndexOf("/") + 1));
-    return response === undefined ? plainError(404, "no such challenge is pending") : c.text(response);
+    return response === undefined ? plainError(404, NO_CHALLENGE) : c.text(response);
   });
   app.get("*", (c, next) => {
     if (wantedBy(c.req.header("accept")) !== "page") return next();

@@ -1,13 +1,15 @@
 /** Serves `GET /TOKEN?signed` and `POST /TOKEN?signed`. */
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { SignedState } from "#wire/signed/messages.ts";
+import { CHALLENGE_HEADER, isLive, type SignedState } from "#wire/signed/messages.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
+import { getChallenge } from "../rules/signed/check-recipient.ts";
+import { messageIn } from "../rules/signed/stored-messages.ts";
 import { type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { keyNamesOf } from "./key-path.ts";
@@ -25,15 +27,28 @@ export function serveSigned(services: HttpServices): HttpMiddleware {
     // No client waits from an error's index, so a refusal needs no read of its own.
     c.set("readIndex", services.discovery.baseIndex);
     const serve = c.req.method === "POST" ? post : read;
-    const { cluster, index } = await serve(services, c, key.token).catch(rethrow);
-    const { descriptor, registrations = [], report, recovery } = cluster?.signed ?? {};
-    const reportDue = (cluster && services.discovery.isReportDue(cluster)) || undefined;
-    return v2Response(
-      200,
-      JSON.stringify({ descriptor, registrations, report, recovery, reportDue } satisfies SignedState),
-      index,
+    const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
+      rethrow(services, error),
     );
+    const state = cluster === undefined ? { registrations: [] } : toSignedState(services, cluster);
+    return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
   };
+}
+
+function toSignedState({ discovery }: HttpServices, cluster: Cluster): SignedState {
+  const { descriptor, registrations = [], report, announcements = [] } = cluster.signed ?? {};
+  const live = announcements.filter((each) => isLive(messageIn("announcement", each), discovery.systemNow()));
+  return {
+    descriptor,
+    registrations,
+    report,
+    announcements: live.length > 0 ? live : undefined,
+    reportDue: discovery.isReportDue(cluster) || undefined,
+  };
+}
+
+function toChallengeHeader({ urls }: HttpServices, cluster: Cluster | undefined): Record<string, string> {
+  return { [CHALLENGE_HEADER]: getChallenge(cluster, urls.publicUrl) };
 }
 
 interface Answer {
@@ -56,7 +71,9 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   const { from } = credentials;
   const body =
     parseJsonObject(await bodyText(c)) ??
-    refuse("value_malformed", "the body is not a JSON object; expected key, message and signature");
+    refuse("value_malformed", "the body is not a JSON object", {
+      advice: "expected key, message and signature",
+    });
   const verified = verifyMessage(token, body);
   let caller: Caller | undefined;
   // Only a message that creates its token counts, so a neighbour at the same address cannot block a cluster's reports.
@@ -65,18 +82,24 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
     caller ??= access.creator(credentials, "pass it with --access-key-file");
     return caller;
   };
-  const { result, index } = await discovery.accept(token, { ...verified, from, creator });
+  const { result, index } = await discovery.accept(token, {
+    ...verified,
+    from,
+    creator,
+    publicUrl: services.urls.publicUrl,
+  });
   const { after: cluster, plan } = result;
   if (plan !== undefined) metrics.registered(plan.role, plan.created);
   return { cluster, index };
 }
 
-/** Here 404 means that the token may come back, and 409 only that a report is not newer. */
-function rethrow(error: unknown): never {
+/** Here 404 means that the token may come back, and 409 only that the signer must read the token again. */
+function rethrow(services: HttpServices, error: unknown): never {
   if (error instanceof TokenGoneError)
     throw new V2Refusal(
       error.code === "token_retired" ? "deleted" : "keyNotFound",
       error.messageWithAdvice("", true),
+      toChallengeHeader(services, undefined),
     );
   if (error instanceof RefusedError && (hasCode(error, "domain_taken") || hasCode(error, "member_exists")))
     throw new V2Refusal("readOnly", error.message);

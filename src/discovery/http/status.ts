@@ -1,9 +1,16 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 
 import { plural } from "#lib/plural.ts";
-import type { StatusMember, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
-import { conditionOf, type HealthVerdict } from "#wire/signed/judge-health.ts";
+import type {
+  StatusAnnouncement,
+  StatusMember,
+  StatusSigned,
+  TokenStatus,
+} from "#wire/discovery/token-status.ts";
+import { conditionOf, type HealthVerdict, hasRecentCheck } from "#wire/signed/judge-health.ts";
+import type { Announcement } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
+import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
   clusterIdOf,
   currentVoters,
@@ -14,7 +21,7 @@ import {
   wantedSizeOf,
   withFinalIds,
 } from "../rules/signed/current-members.ts";
-import { descriptorOf, reportOf } from "../rules/signed/stored-messages.ts";
+import { descriptorOf, listAnnouncements, reportOf } from "../rules/signed/stored-messages.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
@@ -50,7 +57,12 @@ export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: 
     members: membersOf(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
     warnings: warningsOf(cluster),
-    refusals: (cluster.refusals ?? []).map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
+    refusals: (cluster.refusals ?? []).map((refusal) => ({
+      time: isoTime(refusal.time),
+      name: refusal.name,
+      address: refusal.address,
+      reason: formatRefusal(refusal),
+    })),
     initial_cluster: initialCluster(cluster),
     domain: dns?.domainOf(cluster) ?? cluster.domain,
     client_port: cluster.clientPort ?? options.dnsClientPort,
@@ -61,6 +73,8 @@ export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: 
     checked_at: optionalTime(health?.checkedAt),
     problems: health?.problems.map(({ text }) => text),
     last_backup_at: optionalTime(reportOf(cluster)?.lastBackup),
+    announcements:
+      cluster.signed && listAnnouncements(cluster, discovery.systemNow()).map(toStatusAnnouncement),
     signed: cluster.signed && signedOf(cluster),
   };
 }
@@ -82,7 +96,7 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
         client_urls: clientUrls,
         rank,
         role: isLearner ? "learner" : "member",
-        condition: health?.state === "silent" ? "unknown" : conditionOf(report, id),
+        condition: health && hasRecentCheck(health) ? conditionOf(report, id) : "unknown",
         version: checked?.version,
         db_bytes: checked?.dbBytes,
         alarms: report.health?.alarms.flatMap(({ member, type }) => (member === id ? [type] : [])),
@@ -98,6 +112,17 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
     registered_at: isoTime(member.registeredAt),
     from: member.from || undefined,
   }));
+}
+
+function toStatusAnnouncement({
+  name,
+  peerUrls,
+  agentPort,
+  kind,
+  reason,
+  time,
+}: Announcement): StatusAnnouncement {
+  return { name, peer_urls: peerUrls, agent_port: agentPort, kind, reason, time: isoTime(time) };
 }
 
 function signedOf(cluster: Cluster): StatusSigned {
@@ -125,6 +150,8 @@ export function summaryOf(cluster: Cluster): string {
   // The word "complete" would contradict a vacancy or a degraded cluster.
   if (isFollowed(cluster))
     return `the cluster last reported ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
+  if (healthOf(cluster, 0) !== undefined)
+    return `${members} of ${plural(cluster.size, "member")} registered, but the cluster has not reported`;
   const proxies = cluster.members.length - members;
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)

@@ -11,6 +11,7 @@ import { optionalTime, registeredCount } from "./status.ts";
 /** @param now Milliseconds since 1970. */
 export function tokenSummary(cluster: Cluster, now: number): TokenSummary {
   const health = healthOf(cluster, now);
+  const problem = problemOf(cluster, now);
   return {
     hash: tokenHash(cluster.token),
     token: cluster.token,
@@ -24,7 +25,8 @@ export function tokenSummary(cluster: Cluster, now: number): TokenSummary {
     checked_at: optionalTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
     expires_at: optionalTime(cluster.expiresAt),
-    problem: problemOf(cluster, now)?.text,
+    problem: problem?.text,
+    advice: problem?.advice,
   };
 }
 
@@ -32,6 +34,7 @@ export interface Problem {
   /** A `fault` is a machine that could not become a member, or an unhealthy cluster. An `unused` token has no members yet. */
   readonly kind: "fault" | "incomplete" | "unused";
   readonly text: string;
+  readonly advice?: string | undefined;
 }
 
 /** @param now Milliseconds since 1970. */
@@ -41,11 +44,12 @@ export function problemOf(cluster: Cluster, now: number): Problem | undefined {
   if (worst !== undefined && worst.kind !== "vacancy") return { kind: "fault", text: worst.text };
   const [refusal] = openRefusals(cluster);
   if (refusal !== undefined) {
-    const { name, address, reason } = refusal;
-    const isNamed = reason.includes(`name ${JSON.stringify(name)}`);
+    const { name, address, reason, advice, code } = refusal;
+    const isNamed = code === "name_taken";
     return {
       kind: "fault",
       text: `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`,
+      advice,
     };
   }
   if (health !== undefined) return worst && { kind: "incomplete", text: worst.text };

@@ -1,25 +1,35 @@
 /** Counts the stored clusters by their health. A cluster falls silent without a change, so the counts are kept by time. */
-import { type HealthVerdict, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { type HealthVerdict, isFault, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
 import { isCluster, type TokenState } from "../rules/cluster-rules.ts";
 import { healthOf } from "../rules/signed/current-members.ts";
+import { listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 export type HealthCounts = Record<HealthVerdict["state"], number>;
 
 export class HealthTally {
-  /** For each verdict at the time of a check: the number of clusters by that time. */
+  /** For each verdict and time: the number of clusters that lose the verdict then, minus those that gain it. */
   readonly #byTime = { healthy: new Map<number, number>(), degraded: new Map<number, number>() };
   #total = 0;
 
   count(state: TokenState, sign: 1 | -1): void {
-    // At the time 0, no check is old.
-    const verdict = isCluster(state) ? healthOf(state, 0) : undefined;
+    if (!isCluster(state)) return;
+    const faults = listAnnouncements(state, 0).filter(isFault);
+    const faultsEnd = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
+    const verdict = healthOf(state, faultsEnd);
     if (verdict === undefined) return;
     this.#total += sign;
+    this.#add("degraded", faultsEnd, sign);
     if (verdict.state === "silent" || verdict.checkedAt === undefined) return;
-    const counts = this.#byTime[verdict.state];
-    const sum = (counts.get(verdict.checkedAt) ?? 0) + sign;
-    if (sum === 0) counts.delete(verdict.checkedAt);
-    else counts.set(verdict.checkedAt, sum);
+    this.#add(verdict.state, faultsEnd, -sign);
+    this.#add(verdict.state, verdict.checkedAt + SILENT_AFTER_MS, sign);
+  }
+
+  #add(verdict: "healthy" | "degraded", until: number, count: number): void {
+    const counts = this.#byTime[verdict];
+    const sum = (counts.get(until) ?? 0) + count;
+    if (sum === 0) counts.delete(until);
+    else counts.set(until, sum);
   }
 
   /** @param now Milliseconds since 1970. */
@@ -27,7 +37,7 @@ export class HealthTally {
     const fresh = (counts: ReadonlyMap<number, number>): number =>
       Math.max(
         0,
-        [...counts].reduce((sum, [time, count]) => (now - time < SILENT_AFTER_MS ? sum + count : sum), 0),
+        [...counts].reduce((sum, [until, count]) => (now < until ? sum + count : sum), 0),
       );
     const [healthy, degraded] = [fresh(this.#byTime.healthy), fresh(this.#byTime.degraded)];
     return { healthy, degraded, silent: Math.max(0, this.#total - healthy - degraded) };

@@ -1,7 +1,7 @@
 /** The changes, errors and figures of a registry's storage. */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { type AdviceOptions, EnvironmentError, formatProblem, messageOf } from "#lib/errors.ts";
 import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
@@ -25,9 +25,9 @@ export class RejectedChangeError extends Error {
 export class StoreError extends EnvironmentError {
   readonly reason: string;
 
-  constructor(code: ErrorCode, location: string, reason: string, options?: ErrorOptions) {
-    super(code, `registry ${location}: ${reason}`, options);
-    this.reason = reason;
+  constructor(code: ErrorCode, location: string, problem: string, options?: AdviceOptions) {
+    super(code, `registry ${location}: ${problem}`, options);
+    this.reason = formatProblem({ problem, advice: options?.advice });
   }
 }
 

@@ -93,7 +93,7 @@ export class TokenCache {
 export function estimateBytes(state: TokenState): number {
   if (!isCluster(state)) return 256;
   const refused = state.refusals?.reduce(
-    (sum, { name, reason }) => sum + 100 + 3 * (name.length + reason.length),
+    (sum, { name, reason, advice = "" }) => sum + 100 + 3 * (name.length + reason.length + advice.length),
     0,
   );
   const signed = state.signed === undefined ? 0 : 8 * JSON.stringify(state.signed).length;

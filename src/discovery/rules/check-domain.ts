@@ -15,8 +15,7 @@ export function checkDomain(allowedDomains: readonly string[], text: string): st
     refuse("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
   if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
   const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
-  return refuse(
-    "domain_not_allowed",
-    `the domain ${domain} is not allowed (allowed: ${allowed}); the operator can allow it with --dns-allow-domain`,
-  );
+  return refuse("domain_not_allowed", `the domain ${domain} is not allowed (allowed: ${allowed})`, {
+    advice: "the operator can allow it with --dns-allow-domain",
+  });
 }

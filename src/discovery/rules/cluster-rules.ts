@@ -64,6 +64,11 @@ export interface Moment {
   readonly nextIndex: number;
 }
 
+export interface SignedMoment extends Moment {
+  /** The system's clock in milliseconds since 1970, as in the Date header. `now` ignores a correction for an hour. */
+  readonly systemNow: number;
+}
+
 /** The effect of a request on its token. */
 export interface Outcome {
   /** The token afterwards. It is the input object itself if nothing needs to be stored. */
@@ -72,6 +77,8 @@ export interface Outcome {
   readonly events?: number;
   /** Whether the token has paid for this change in advance. */
   readonly isPrepaid?: boolean;
+  /** Whether the old version that this change leaves behind is free while the store has plenty of room. */
+  readonly usesSpareRoom?: boolean;
   /** Set if a signed message has added a founder. */
   readonly plan?: RegistrationPlan;
 }
@@ -132,7 +139,8 @@ export function createCustomCluster(
   if (existing.size === size) return existing;
   return refuse(
     "size_fixed",
-    `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}; use another token`,
+    `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}`,
+    { advice: "use another token" },
   );
 }
 
@@ -198,12 +206,14 @@ function readDeclaration(value: string): MemberValue {
     if (!(error instanceof RefusedError)) throw error;
     return refuse(
       "bad_declaration",
-      `the declared member ${JSON.stringify(value)} cannot be used: ${error.message}`,
+      `the declared member ${JSON.stringify(value)} cannot be used: ${error.problem}`,
+      { advice: error.advice },
     );
   }
   return refuse(
     "bad_declaration",
-    `the declared member ${JSON.stringify(value)} has more than one peer URL; declare only one`,
+    `the declared member ${JSON.stringify(value)} has more than one peer URL`,
+    { advice: "declare only one" },
   );
 }
 
@@ -255,7 +265,8 @@ function addMember(
   if (rank >= cluster.size + EXTRAS_MAX)
     refuse(
       "too_many_members",
-      `${rank} members have registered for this cluster of ${cluster.size}, which is the limit; get a new token for a new cluster`,
+      `${rank} members have registered for this cluster of ${cluster.size}, which is the limit`,
+      { advice: "get a new token for a new cluster" },
     );
   const length = cluster.members.reduce((sum, { value }) => sum + value.length, request.value.length);
   if (length > VALUES_LENGTH_MAX)
@@ -321,7 +332,8 @@ function repeatMember(
   if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
     refuse(
       "defaulted_url",
-      `the machines ${existing.from} and ${request.from} both advertise ${existing.peerUrls[0]}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
+      `the machines ${existing.from} and ${request.from} both advertise ${existing.peerUrls[0]}, so etcd treats them as one member`,
+      { advice: "set --initial-advertise-peer-urls and --name on each" },
     );
   const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
   if (existing.answered) {
@@ -330,7 +342,11 @@ function repeatMember(
     if (isSealed(cluster) && role === "member" && !isRetry)
       refuse(
         "member_exists",
-        `${describeMember(existing)} has already joined this complete cluster from ${existing.from}; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
+        `${describeMember(existing)} has already joined this complete cluster from ${existing.from}`,
+        {
+          advice:
+            "if it lost its data, remove it with `etcdctl member remove`, then add it again with --initial-cluster-state existing",
+        },
       );
     return { ...plan, cluster, member: existing };
   }
@@ -350,7 +366,8 @@ function repeatMember(
 function refuseTakenId(id: MemberId, holder: Member): never {
   return refuse(
     "member_exists",
-    `the id ${id} belongs to ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
+    `the id ${id} belongs to ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}`,
+    { advice: "etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls" },
   );
 }
 

@@ -1,4 +1,5 @@
 /** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. Pure. */
+import type { ErrorCode } from "#lib/error-codes.ts";
 import type { SignedState } from "#wire/signed/messages.ts";
 
 /**
@@ -71,7 +72,10 @@ export interface RefusedRegistration {
   /** Empty if the value contained no name. */
   readonly name: string;
   readonly address: string;
+  /** In a record from an older release, this includes the advice, and the next two fields are absent. */
   readonly reason: string;
+  readonly advice?: string | undefined;
+  readonly code?: ErrorCode | undefined;
 }
 
 /** `registrations` are in the order of `Cluster.members`. signed/stored-messages.ts reads the envelopes. */
@@ -82,6 +86,8 @@ export interface SignedMessages extends SignedState {
   readonly reportedFrom?: string;
   /** When the token has regained all its prepaid messages (stored-size.ts), in milliseconds since 1970. */
   readonly busyUntil?: number;
+  /** The same for its free announcements (signed/accept-announcement.ts). */
+  readonly announcingUntil?: number;
 }
 
 export interface Cluster {
@@ -123,6 +129,8 @@ export interface Cluster {
   /** Present exactly if the kind is `signed`. */
   readonly signed?: SignedMessages | undefined;
 }
+
+export type SignedCluster = Cluster & { readonly signed: SignedMessages };
 
 export type MemberRole = "member" | "proxy";
 

@@ -2,7 +2,7 @@
  * Detects members that cannot be in the same cluster. The second one is refused when it registers. etcd would notice
  * only once the cluster is complete, and then every member would exit. Pure.
  *
- * A message has the form `CAUSE; REMEDY`. It leaves out the refused member, which logs, lists and pages put next to it.
+ * A message leaves out the refused member, which logs, lists and pages put next to it.
  */
 import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
@@ -50,7 +50,8 @@ export function refuseOtherProtocol(
   if (other === undefined) return;
   refuse(
     "protocol_mismatch",
-    `${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}, not ${PROTOCOL_NAMES[newMember.protocol]}; start all members the same way`,
+    `${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}, not ${PROTOCOL_NAMES[newMember.protocol]}`,
+    { advice: "start all members the same way" },
   );
 }
 
@@ -66,20 +67,18 @@ export function describeMember({ name }: Member): string {
 
 function refuseName(newMember: NewMember, member: Member): void {
   if (newMember.name !== member.name) return;
-  refuse(
-    "name_taken",
-    `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}; give each member a unique --name`,
-  );
+  refuse("name_taken", `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}`, {
+    advice: "give each member a unique --name",
+  });
 }
 
 function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
   const taken = new Set(theirs.map(canonicalUrl));
   const clash = newMember.peerUrls.find((url) => taken.has(canonicalUrl(url)));
   if (clash === undefined) return;
-  refuse(
-    "url_taken",
-    `the peer URL ${clash.text} is taken by ${describeMember(member)}; give each member unique --initial-advertise-peer-urls`,
-  );
+  refuse("url_taken", `the peer URL ${clash.text} is taken by ${describeMember(member)}`, {
+    advice: "give each member unique --initial-advertise-peer-urls",
+  });
 }
 
 /**
@@ -98,7 +97,8 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
     const reason = reachable === undefined ? "is on another machine" : `advertises ${reachable.text}`;
     refuse(
       "loopback_url",
-      `the peer URL ${ours.text} works only on one machine, but ${describeMember(member)} ${reason}; set --initial-advertise-peer-urls to an address that the others can reach`,
+      `the peer URL ${ours.text} works only on one machine, but ${describeMember(member)} ${reason}`,
+      { advice: "set --initial-advertise-peer-urls to an address that the others can reach" },
     );
   }
   const remedy =
@@ -107,7 +107,8 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
       : `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
   refuse(
     "loopback_url",
-    `${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${remedy}`,
+    `${describeMember(member)} advertises ${other?.text}, which only its own machine can reach`,
+    { advice: remedy },
   );
 }
 
@@ -121,6 +122,7 @@ function refuseSpelling(newMember: NewMember, member: Member): void {
   if (newMember.discoveryUrl === member.discoveryUrl) return;
   refuse(
     "discovery_url_mismatch",
-    `${describeMember(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}; use exactly the same URL on every member, because etcd derives member IDs from it`,
+    `${describeMember(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}`,
+    { advice: "use exactly the same URL on every member, because etcd derives member IDs from it" },
   );
 }

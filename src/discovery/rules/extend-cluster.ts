@@ -19,9 +19,8 @@ export function extendCluster(
     );
   const expiresAt = cluster.expiresAt + Math.round(byMs);
   if (expiresAt - now > LIFETIME_MS_MAX)
-    refuse(
-      "bad_extension",
-      `another ${formatDuration(byMs)} would keep this token for more than ten years; choose a shorter time`,
-    );
+    refuse("bad_extension", `another ${formatDuration(byMs)} would keep this token for more than ten years`, {
+      advice: "choose a shorter time",
+    });
   return { ...cluster, expiresAt };
 }

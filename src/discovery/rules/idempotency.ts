@@ -25,10 +25,9 @@ export interface Idempotency {
 export function idempotencyOf(header: string, request: CreateRequest, keyName = ""): Idempotency {
   const key = header.replace(/^"(.*)"$/, "$1");
   if (!IDEMPOTENCY_KEY.test(key))
-    throw new RefusedError(
-      "bad_parameter",
-      `the Idempotency-Key has ${key.length} characters; expected ${IDEMPOTENCY_KEY_FORM}`,
-    );
+    throw new RefusedError("bad_parameter", `the Idempotency-Key has ${key.length} characters`, {
+      advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
+    });
   const derive = (purpose: string, digits: number, ...values: unknown[]): string =>
     hash("sha256", JSON.stringify([`quorate ${purpose} 1`, keyName, key, ...values])).slice(0, digits);
   const { size, label = "", domain, clientPort, srvName = "", declared = [] } = request;
@@ -51,10 +50,9 @@ export function repeatedCluster(state: TokenState, { parametersHash }: CreateReq
   if (!isCluster(state)) {
     const end = state?.reason === "deleted" ? "was deleted" : "expired";
     const when = state === undefined ? "" : ` at ${new Date(state.at).toISOString()}`;
-    refuse(
-      "idempotency_key_spent",
-      `the token of this Idempotency-Key ${end}${when}; a running cluster needs no new token, and a new cluster needs a new key`,
-    );
+    refuse("idempotency_key_spent", `the token of this Idempotency-Key ${end}${when}`, {
+      advice: "a running cluster needs no new token, and a new cluster needs a new key",
+    });
   }
   return state.parametersHash === parametersHash ? state : refuseUsedKey();
 }
@@ -62,6 +60,7 @@ export function repeatedCluster(state: TokenState, { parametersHash }: CreateReq
 export function refuseUsedKey(): never {
   return refuse(
     "idempotency_key_used",
-    "this Idempotency-Key already created a token with other parameters; repeat those parameters, or use a new key for a new cluster",
+    "this Idempotency-Key already created a token with other parameters",
+    { advice: "repeat those parameters, or use a new key for a new cluster" },
   );
 }

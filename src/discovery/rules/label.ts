@@ -13,7 +13,9 @@ export function isLabel(text: string): boolean {
 export function checkLabel(given: string | undefined): string | undefined {
   if (given === undefined || given === "") return undefined;
   if (isLabel(given)) return given;
-  return refuse("bad_label", `label is ${JSON.stringify(truncate(given, 80))}; expected ${LABEL_SYNTAX}`);
+  return refuse("bad_label", `label is ${JSON.stringify(truncate(given, 80))}`, {
+    advice: `expected ${LABEL_SYNTAX}`,
+  });
 }
 
 /**
@@ -23,8 +25,7 @@ export function checkLabel(given: string | undefined): string | undefined {
  */
 export function checkSrvName(given: string): string {
   if (/^(?!ssl$)[a-z0-9][\w-]{0,45}$/i.test(given)) return given.toLowerCase();
-  return refuse(
-    "bad_srv_name",
-    `srv-name is ${JSON.stringify(truncate(given, 80))}; expected up to 46 letters, digits, _ and -, and not "ssl"`,
-  );
+  return refuse("bad_srv_name", `srv-name is ${JSON.stringify(truncate(given, 80))}`, {
+    advice: `expected up to 46 letters, digits, _ and -, and not "ssl"`,
+  });
 }

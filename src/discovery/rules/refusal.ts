@@ -1,13 +1,13 @@
 /** The errors with which the service refuses a request. Pure. */
 import type { RefusalCode } from "#lib/error-codes.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
 
 /** A temporary refusal. The client may repeat the request later. */
 export class RetryLaterError extends RefusedError {
   readonly retryAfterSeconds: number;
 
-  constructor(code: RefusalCode, message: string, retryAfterSeconds: number) {
-    super(code, message);
+  constructor(code: RefusalCode, problem: string, retryAfterSeconds: number, options?: AdviceOptions) {
+    super(code, problem, options);
     this.retryAfterSeconds = retryAfterSeconds;
   }
 }
@@ -26,11 +26,13 @@ export function newTokenCommand(baseUrl: string): string {
   return `curl "${baseUrl}/new?size=3"`;
 }
 
-/** Throws a RefusedError. The message must name the problem, the offending value and the next step. */
-export function refuse(code: RefusalCode, message: string): never {
-  throw new RefusedError(code, message);
+/** Throws a RefusedError. The problem must name the offending value. */
+export function refuse(code: RefusalCode, problem: string, options?: AdviceOptions): never {
+  throw new RefusedError(code, problem, options);
 }
 
 export function refuseCursor(): never {
-  return refuse("bad_cursor", "the cursor is not valid; pass `next` from the previous response unchanged");
+  return refuse("bad_cursor", "the cursor is not valid", {
+    advice: "pass `next` from the previous response unchanged",
+  });
 }

@@ -1,4 +1,5 @@
 /** The rules for the refused registrations that a token keeps. Pure. */
+import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import { type Cluster, hasRegistered, type RefusedRegistration, votersOf } from "./cluster.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
@@ -6,7 +7,7 @@ import type { RegisterRequest } from "./requests.ts";
 
 /** Refusals kept for one token. A further refusal replaces the oldest. */
 const PER_TOKEN_MAX = 10;
-/** Longer reasons are cut, because a reason can quote the request. */
+/** Longer reasons are cut and lose their advice, because a reason can quote the request. */
 const REASON_LENGTH_MAX = 1000;
 /** A member that restarts in a loop updates the time of its refusal only this often. */
 const REPEAT_INTERVAL_MS = 60_000;
@@ -16,15 +17,23 @@ type Refusals = readonly RefusedRegistration[];
 /** Shortens the name and the reason, and replaces their control characters. @param time Milliseconds since 1970. */
 export function refusedRegistration(
   { value, from }: RegisterRequest,
-  reason: string,
+  { code, problem, advice, message }: RefusedError,
   time: number,
 ): RefusedRegistration {
   return {
     time,
     name: sanitized(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
     address: from,
-    reason: sanitized(reason, REASON_LENGTH_MAX),
+    reason: sanitized(problem, REASON_LENGTH_MAX),
+    ...(advice !== undefined &&
+      message.length <= REASON_LENGTH_MAX && { advice: sanitized(advice, REASON_LENGTH_MAX) }),
+    code,
   };
+}
+
+/** Returns the text that the member got. */
+export function formatRefusal({ reason, advice }: RefusedRegistration): string {
+  return formatProblem({ problem: reason, advice });
 }
 
 /** A repeated refusal replaces its earlier copy. Returns the list itself if there is nothing to store. */

@@ -26,20 +26,21 @@ export function removeMember(
   if (isSealed(cluster))
     refuse(
       "sealed",
-      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size}); use \`etcdctl member remove\``,
+      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,
+      { advice: "use `etcdctl member remove`" },
     );
   // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
   const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
   if (waiting !== undefined)
     refuse(
       "waited_for",
-      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions; delete the token and restart all members with a new one`,
+      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions`,
+      { advice: "delete the token and restart all members with a new one" },
     );
   if (cluster.removed.length >= REMOVALS_MAX)
-    refuse(
-      "too_many_removals",
-      `${REMOVALS_MAX} members were deleted from this token, which is the limit; get a new token`,
-    );
+    refuse("too_many_removals", `${REMOVALS_MAX} members were deleted from this token, which is the limit`, {
+      advice: "get a new token",
+    });
   const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex, from };
   return {
     member,

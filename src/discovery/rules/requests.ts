@@ -71,6 +71,8 @@ export interface TokenQuery {
 export interface SignedRequest {
   readonly message: Message;
   readonly envelope: Envelope;
+  /** The value of `--public-url`. */
+  readonly publicUrl?: string | undefined;
   readonly from: string;
   /** Throws unless the client may create tokens. Only the decision knows whether the message does. */
   readonly creator: () => Caller;

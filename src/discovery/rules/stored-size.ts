@@ -3,7 +3,7 @@
  * ordinary cluster of the token's size. Every other byte is charged to the client that sent it.
  */
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import type { Envelope } from "#wire/signed/messages.ts";
+import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "./cluster.ts";
 import { isCluster } from "./cluster-rules.ts";
 
@@ -13,6 +13,8 @@ const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, ref
 const IDEMPOTENCY_BYTES = 256;
 /** The prepaid bytes for a member, for its signed registration, and for its entry in a report. */
 const MEMBER_ROOM = 768;
+/** The prepaid bytes for an announcement. A longer one can use what the others leave. */
+const ANNOUNCEMENT_ROOM = 1024;
 /** A token pays in advance for at most this many members. Further ones pay for themselves. */
 const PLACES_MAX = 15;
 /** A signed token has paid for this many messages in quick succession, and regains one every MESSAGE_REFILL_MS. */
@@ -25,6 +27,11 @@ const memberSizes = new WeakMap<Member, number>();
 /** Returns the number of members that the creator has paid for. */
 export function placesOf({ size }: Cluster): number {
   return Math.min(size, PLACES_MAX);
+}
+
+/** Returns the number of machines that can announce themselves: every member, its replacement, and two more of each. */
+export function countAnnouncementSlots(size: number): number {
+  return Math.min(2 * (size + 2), ANNOUNCEMENTS_MAX);
 }
 
 /** Returns an upper estimate of the bytes of one version of a token. */
@@ -45,13 +52,16 @@ export function eachCharge(
 ): void {
   const creator = state.createdFrom ?? "";
   if (!isCluster(state)) return charge(creator, ownBytes(state));
-  charge(creator, prepaidBytes(state) * (1 + (keepsHistory ? prepaidVersions(state) : 0)));
+  charge(
+    creator,
+    prepaidBytes(state) * (1 + (keepsHistory ? prepaidVersions(state) : 0)) + getAnnouncementRoom(state),
+  );
   eachPart(state, (address, bytes, room) => {
     if (bytes > room) charge(address || creator, bytes - room);
   });
 }
 
-/** Returns the size up to which a token can grow without a further charge. */
+/** Returns the size up to which a token can grow without a further charge, apart from its announcements. */
 export function prepaidBytes(cluster: Cluster): number {
   const open = ownBytes(cluster) + placesOf(cluster) * (MEMBER_ROOM + FIXED_BYTES.removal);
   return cluster.signed === undefined ? open : open + placesOf(cluster) * MEMBER_ROOM + reportRoom(cluster);
@@ -85,12 +95,21 @@ function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room
   }
   for (const [at, { from = "" }] of removed.entries())
     visit(from, FIXED_BYTES.removal, at < places ? FIXED_BYTES.removal : 0);
-  for (const { address, name, reason } of refusals)
-    visit(address, FIXED_BYTES.refusal + textBytes(address + name + reason), 0);
-  for (const envelope of signed?.recovery ?? [])
-    visit(signed?.reportedFrom ?? "", envelopeBytes(envelope), 0);
-  if (signed !== undefined)
-    visit(signed.reportedFrom ?? "", envelopeBytes(signed.report), reportRoom(cluster));
+  for (const { address, name, reason, advice, code } of refusals)
+    visit(
+      address,
+      FIXED_BYTES.refusal + textBytes(address + name + reason + JSON.stringify({ advice, code })),
+      0,
+    );
+  if (signed === undefined) return;
+  const { reportedFrom = "", report, announcements = [] } = signed;
+  visit(reportedFrom, envelopeBytes(report), reportRoom(cluster));
+  const announcedBytes = announcements.reduce((sum, each) => sum + envelopeBytes(each), 0);
+  visit(reportedFrom, announcedBytes, getAnnouncementRoom(cluster));
+}
+
+function getAnnouncementRoom({ signed, size }: Cluster): number {
+  return signed === undefined ? 0 : countAnnouncementSlots(size) * ANNOUNCEMENT_ROOM;
 }
 
 /** The name is also in the token's key, and in the key and value that schedule its expiry. */

@@ -12,7 +12,7 @@ import { wantedSizeOf } from "../rules/signed/current-members.ts";
 import { reportOf } from "../rules/signed/stored-messages.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 
-type TokenEvent =
+export type TokenEvent =
   | "token created"
   | "member registered"
   | "token complete"
@@ -23,7 +23,7 @@ type TokenEvent =
   | "member deleted"
   | "token deleted"
   | "token expired";
-type RefusalEvent =
+export type RefusalEvent =
   | "token refused"
   | "registration refused"
   | "deletion refused"
@@ -36,9 +36,7 @@ export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
   registration: "registration refused",
   report: "report refused",
   deletion: "deletion refused",
-  rollCall: "report refused",
-  offer: "report refused",
-  order: "report refused",
+  announcement: "report refused",
 };
 type Subject = Pick<Cluster, "token" | "label">;
 

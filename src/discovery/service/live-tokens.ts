@@ -138,7 +138,7 @@ export class LiveTokens {
 
   protected refuseWhenClosing(): void {
     if (this.closing.signal.aborted)
-      throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
+      throw new EnvironmentError("stopping", "the service is stopping", { advice: "try again in a moment" });
   }
 }
 

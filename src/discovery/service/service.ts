@@ -5,7 +5,7 @@
 
 import { customAlphabet } from "nanoid";
 import { must } from "#lib/assert.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { tokenOfKey } from "#wire/signed/verify-message.ts";
 import type { HealthCounts } from "../registry/health-tally.ts";
@@ -31,10 +31,11 @@ import {
 import { extendCluster } from "../rules/extend-cluster.ts";
 import { repeatedCluster } from "../rules/idempotency.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
-import { refusedRegistration } from "../rules/refused-registrations.ts";
+import { formatRefusal, refusedRegistration } from "../rules/refused-registrations.ts";
 import { removeMember } from "../rules/remove-member.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
 import { acceptMessage, isReportDue, registerRequestOf } from "../rules/signed/accept-message.ts";
+import { checkRecipient } from "../rules/signed/check-recipient.ts";
 import { placesOf } from "../rules/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
@@ -223,8 +224,8 @@ export class Discovery extends LiveTokens {
     if (!(error instanceof RefusedError)) throw error;
     const isGone = error instanceof TokenGoneError;
     const cluster = isGone ? undefined : await this.findLive(request.token).catch(() => undefined);
-    const refusal = refusedRegistration(request, error.message, this.clock.read().latest);
-    const fields = { name: refusal.name, code: error.code, reason: refusal.reason };
+    const refusal = refusedRegistration(request, error, this.clock.read().latest);
+    const fields = { name: refusal.name, code: error.code, reason: formatRefusal(refusal) };
     this.#events.refused("registration refused", cluster ?? request, request, fields);
     if (cluster !== undefined && !this.closing.signal.aborted) await this.#refusals.add(cluster, refusal);
     throw error;
@@ -269,11 +270,15 @@ export class Discovery extends LiveTokens {
     const { message, envelope, from } = request;
     // `verifyMessage` has checked this too. Anybody can sign with a key of their own, so no single line may separate the tokens.
     if (message.token !== token || tokenOfKey(envelope.key) !== token)
-      refuse("bad_signature", "the message belongs to another token; sign it with this token's secret");
-    return this.#change(token, { from }, (state, moment) =>
-      acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() }),
-    ).catch((error: unknown) =>
-      message.purpose === "registration"
+      refuse("bad_signature", "the message belongs to another token", {
+        advice: "sign it with this token's secret",
+      });
+    return this.#change(token, { from }, (state, moment) => {
+      checkRecipient(state, request);
+      return acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() });
+    }).catch((error: unknown) =>
+      // A registration that was meant for another service must not even appear on the token's page.
+      message.purpose === "registration" && !hasCode(error, "report_stale")
         ? this.#rethrowRegistration(registerRequestOf(message, from), error)
         : this.#events.rethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error),
     );
@@ -367,14 +372,15 @@ export class Discovery extends LiveTokens {
       const now = this.now();
       const old = stateAt(this.rules, stored, now);
       const outcome = rule(old, this.#moment(nextIndex));
-      const { state, events = 0, isPrepaid = false } = outcome;
+      const { state, events = 0, isPrepaid = false, usesSpareRoom = false } = outcome;
       const after = isCluster(state) ? state : undefined;
       const isNew = after !== undefined && !(isCluster(old) && old.createdIndex === after.createdIndex);
       const before = !isNew && isCluster(old) ? old : undefined;
       const ended = isNew && isCluster(stored) ? stored : undefined;
       const result = { ...outcome, before, after, ended };
       if (state === old) return { result };
-      if (after !== undefined) bill.pay(before, after, { isPrepaid, writes: isNew ? CREATION_WRITES : 1 });
+      if (after !== undefined)
+        bill.pay(before, after, { isPrepaid, usesSpareRoom, writes: isNew ? CREATION_WRITES : 1 });
       return { result, states: ended ? [tombstoneOf(this.rules, ended, now), state] : [state], events };
     }).finally(bill.close);
     this.#events.changed(updated.result, caller);

@@ -5,7 +5,7 @@
  */
 
 import { binarySize } from "#lib/bytes/binary-size.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
 import { accountOf, Tally, type Usage } from "../registry/usage.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
@@ -21,6 +21,10 @@ const DEFAULT_BYTES_MAX = 4096 * MIB;
 const ASSUMED_CAPACITY = 2048 * MIB;
 /** The parts of the capacity at which new data stops, and then prepaid changes. The rest is for deletions. */
 const [NEW_DATA_UNTIL, PREPAID_UNTIL] = [0.6, 0.85];
+/** Nobody can prepay a write that is repeated for ever, so its history is free, but only up to this part of the capacity. */
+const SPARE_ROOM_UNTIL = 0.4;
+/** A larger token always pays for its history. */
+const SPARE_VERSION_BYTES_MAX = 64 * 1024;
 /** A network may hold this part of the space that is still free. Its allowance shrinks as the registry fills. */
 const NETWORK_SHARE = 1 / 8;
 const CLIENTS_PER_NETWORK = 256;
@@ -55,6 +59,8 @@ export interface Cost {
   readonly writes?: number;
   /** Whether the token's creator has paid for these versions. */
   readonly isPrepaid?: boolean;
+  /** Whether these versions are free until the store reaches SPARE_ROOM_UNTIL. */
+  readonly usesSpareRoom?: boolean;
 }
 
 /** The charge for one request. */
@@ -95,13 +101,15 @@ export class StorageLimit {
 
   get state(): StorageState {
     const { limit, free } = this.#room();
-    const problem = free < CLIENT_BYTES_MIN ? this.#fullMessage() : undefined;
+    const problem = free < CLIENT_BYTES_MIN ? formatProblem(this.#describeFull()) : undefined;
     return { limit, free: Math.max(0, free), problem, refused: this.#refused };
   }
 
   /** @throws EnvironmentError registry_full if even prepaid changes are refused. */
   checkWritable(): void {
-    if (this.#room().isAtCeiling) throw new EnvironmentError("registry_full", this.#fullMessage());
+    if (!this.#room().isAtCeiling) return;
+    const { problem, advice } = this.#describeFull();
+    throw new EnvironmentError("registry_full", problem, { advice });
   }
 
   /** @param from The client's address. A request of the service itself has none. */
@@ -142,14 +150,15 @@ export class StorageLimit {
     // A member does not pay for rewriting the data that strangers have added to its token.
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
     const version = isPrepaid ? Math.min(size, prepaidBytes(after)) : size;
-    const written = keepsHistory ? (cost.writes ?? 1) * version : 0;
+    const { free, isAtCeiling, hasSpareRoom } = this.#room();
+    const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
+    const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
     if (!isPrepaid) add(from, written);
-    const { free, isAtCeiling } = this.#room();
-    if (isAtCeiling) this.#refuse("total", this.#fullMessage());
+    if (isAtCeiling) this.#refuse("total", this.#describeFull());
     let total = isPrepaid ? written : 0;
     for (const [address, bytes] of growth) {
       if (bytes <= 0) continue;
-      if (free < Math.max(bytes, CLIENT_BYTES_MIN)) this.#refuse("total", this.#fullMessage());
+      if (free < Math.max(bytes, CLIENT_BYTES_MIN)) this.#refuse("total", this.#describeFull());
       if (address !== "" && this.#options.trustsClients !== true) this.#checkShare(address, bytes, free);
       total += bytes;
     }
@@ -164,13 +173,18 @@ export class StorageLimit {
     if (used + bytes <= share) return;
     const own = Math.max(CLIENT_BYTES_MIN, share / CLIENTS_PER_NETWORK);
     if (this.#usage.of(client) + this.#pending.of(client) + bytes <= own) return;
-    this.#refuse(
-      "network",
-      `the network ${network} holds ${binarySize(used)} of the registry, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}; delete tokens that you no longer need, or try again later`,
-    );
+    this.#refuse("network", {
+      problem: `the network ${network} holds ${binarySize(used)} of the registry, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
+      advice: "delete tokens that you no longer need, or try again later",
+    });
   }
 
-  #room(): { readonly limit: number; readonly free: number; readonly isAtCeiling: boolean } {
+  #room(): {
+    readonly limit: number;
+    readonly free: number;
+    readonly isAtCeiling: boolean;
+    readonly hasSpareRoom: boolean;
+  } {
     const { storageBytesMax, trustsClients } = this.#options;
     const { space, keepsHistory, total } = this.#usage;
     const capacity = space.capacity ?? Math.max(ASSUMED_CAPACITY, 2 * (storageBytesMax ?? 0));
@@ -180,18 +194,24 @@ export class StorageLimit {
     return {
       limit,
       free: Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending),
+      hasSpareRoom: space.used + pending < SPARE_ROOM_UNTIL * capacity,
       // Without history, a prepaid change is small and a deletion needs no space.
       isAtCeiling: keepsHistory && space.used + pending > PREPAID_UNTIL * capacity,
     };
   }
 
-  #fullMessage(): string {
+  #describeFull(): Problem {
     const cure = this.#usage.keepsHistory ? "compact its etcd cluster" : "free disk space";
-    return `the registry is nearly full; try again later, or ask the operator to delete tokens, ${cure} or raise --storage-limit`;
+    return {
+      problem: "the registry is nearly full",
+      advice: `try again later, or ask the operator to delete tokens, ${cure} or raise --storage-limit`,
+    };
   }
 
-  #refuse(bound: "network" | "total", message: string): never {
+  #refuse(bound: "network" | "total", { problem, advice }: Problem): never {
     this.#refused[bound]++;
-    throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", message, RETRY_SECONDS);
+    throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
+      advice,
+    });
   }
 }

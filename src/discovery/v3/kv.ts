@@ -147,16 +147,14 @@ function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
   const name = v3NameOf(token) ?? token;
   const lastPart = name.slice(name.lastIndexOf("/") + 1);
   if (/^https?:\//.test(name) && isMintedToken(lastPart)) {
-    return refuse(
-      "token_unknown",
-      `expected a token, not a discovery URL; use --discovery-token ${lastPart}`,
-    );
+    return refuse("token_unknown", "expected a token, not a discovery URL", {
+      advice: `use --discovery-token ${lastPart}`,
+    });
   }
   // `/new` cannot create a custom token, so that case needs different advice.
   return isMintedToken(token)
     ? refuseGone(undefined)
-    : refuse(
-        "token_unknown",
-        `this custom token does not exist or has expired; create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
-      );
+    : refuse("token_unknown", "this custom token does not exist or has expired", {
+        advice: `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
+      });
 }

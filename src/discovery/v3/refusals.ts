@@ -1,5 +1,7 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. */
+
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { DISCOVERY_ONLY } from "#wire/discovery/service-marks.ts";
 import type { Call } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { clientMessageOf } from "../registry/store.ts";
@@ -25,18 +27,17 @@ export function rpcErrorOf({ logger, urls }: ProtocolServices, call: Call, error
 /** The error for a key range that is not within one token. */
 export const OUTSIDE = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; you can read only one token at" +
-    " a time, below /_etcd/registry/TOKEN/",
+  `${DISCOVERY_ONLY}; you can read only one token at a time, below /_etcd/registry/TOKEN/`,
 );
 
 export const NOT_WRITABLE = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; only " +
+  `${DISCOVERY_ONLY}; only ` +
     "/_etcd/registry/TOKEN/_config/size and /_etcd/registry/TOKEN/members/ID can be written, " +
     "with ID in lower-case hex",
 );
 
 export const ONLY_DISCOVERY = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; it supports only Range, Put and Watch",
+  `${DISCOVERY_ONLY}; it supports only Range, Put and Watch`,
 );

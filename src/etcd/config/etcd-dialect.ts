@@ -2,8 +2,9 @@
  * etcd's flag syntax and error texts, and its extra rules for positional arguments and variables. Pure.
  * Source: Go's `flag` package, etcd `pkg/flags`.
  */
+
 import { unreachable } from "#lib/assert.ts";
-import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { formatProblem, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { type FlagTable, variablesOf } from "#lib/flags/flags.ts";
 import {
   type BadValue,
@@ -14,6 +15,7 @@ import {
   readCommandLine,
   withVariables,
 } from "#lib/flags/parse.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { suggestion } from "#lib/suggestion.ts";
 
 export const ETCD_PREFIX = "ETCD_";
@@ -39,7 +41,7 @@ export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenF
   if (extra === undefined) return isHelp ? "help" : given;
   const isBoolean = extra === "true" || extra === "false";
   const hint = isBoolean ? `write a boolean flag as --NAME=${extra}` : "flags begin with --";
-  throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag; ${hint}`);
+  throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag`, { advice: hint });
 }
 
 /** @throws RefusedError variable_bad, or variable_shadowed if both a flag and its variable are set. */
@@ -72,7 +74,7 @@ export function withEtcdVariables(
           `variable or disable flag)): ${variable}`,
       );
     }
-    note("info", "recognized and used environment variable", {
+    note("info", MSG.variableUsed, {
       "variable-name": variable,
       "variable-value": shownValue(variable, text),
     });
@@ -83,7 +85,10 @@ export function withEtcdVariables(
     if (variable === "ETCD_UNSUPPORTED_ARCH") continue;
     note("warn", "unrecognized environment variable", {
       "environment-variable": `${variable}=${shownValue(variable, text)}`,
-      hint: `the variable is ignored${suggestion("", variable, variables.keys())}`,
+      hint: formatProblem({
+        problem: "the variable is ignored",
+        advice: suggestion("", variable, variables.keys()),
+      }),
     });
   }
   return { given, notes };
@@ -97,7 +102,7 @@ function flagError(problem: FlagProblem): RefusedError {
     case "badSyntax":
       return new UsageError(`bad flag syntax: ${problem.argument}`);
     case "unknownFlag":
-      return new UsageError(`flag provided but not defined: -${problem.name}${problem.hint}`);
+      return new UsageError(`flag provided but not defined: -${problem.name}`, { advice: problem.hint });
     case "missingValue":
       return new UsageError(`flag needs an argument: -${problem.name}`);
     case "badValue":

@@ -1,13 +1,14 @@
 /** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
 
 import { isIP } from "node:net";
-import { messageOf, RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { rejectJoinUrl } from "./agent-only.ts";
 import { refuseBothNames } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
@@ -18,6 +19,7 @@ const JOURNAL = "systemd/journal";
 
 /** @throws RefusedError flags. Source: etcd `server/embed/config.go` (Validate). */
 export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): void {
+  rejectJoinUrl(settings.discovery);
   refuseBothNames(given, settings.featureGates);
   checkLog(settings);
   checkListen(settings.listenPeerUrls);
@@ -36,14 +38,17 @@ export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): vo
     refuse(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
   if (!settings.enableV2 && settings.v2Deprecation === "not-yet" && isAtLeast(settings.clusterVersion, "3.6"))
     refuse(
-      `invalid value "not-yet" for flag -v2-deprecation: etcd ${settings.clusterVersion} has no such stage; use write-only, or set --enable-v2`,
+      `invalid value "not-yet" for flag -v2-deprecation: etcd ${settings.clusterVersion} has no such stage`,
+      { advice: "use write-only, or set --enable-v2" },
     );
   if (settings.metrics !== "basic" && settings.metrics !== "extensive")
-    refuse(`unknown --metrics ${JSON.stringify(settings.metrics)}; expected basic or extensive`);
+    refuse(`unknown --metrics ${JSON.stringify(settings.metrics)}`, {
+      advice: "expected basic or extensive",
+    });
 }
 
-function refuse(message: string): never {
-  throw new RefusedError("flags", message);
+function refuse(problem: string, options?: AdviceOptions): never {
+  throw new RefusedError("flags", problem, options);
 }
 
 function checkLog(settings: NodeSettings): void {
@@ -57,13 +62,14 @@ function checkLog(settings: NodeSettings): void {
   if (outputs.includes(JOURNAL) && outputs.length > 1) {
     refuse(
       `running with systemd/journal but other '--log-outputs' values (${JSON.stringify(outputs)}) are configured with ` +
-        "'default'; override 'default' value with something else",
+        "'default'",
+      { advice: "override 'default' value with something else" },
     );
   }
   if (!LOG_LEVELS.includes(logLevel.toLowerCase()))
-    refuse(
-      `unrecognized level: ${JSON.stringify(logLevel)}; expected debug, info, warn, error, panic or fatal`,
-    );
+    refuse(`unrecognized level: ${JSON.stringify(logLevel)}`, {
+      advice: "expected debug, info, warn, error, panic or fatal",
+    });
 }
 
 /** Rejects host names, because the address of a name can change. */
@@ -95,7 +101,7 @@ function checkBootstrap(settings: NodeSettings): void {
   }
   checkDiscoveryV3(settings);
   if ([settings.discoveryToken, discoverySrv, ...discoveryEndpoints].some(hasJoinSecret))
-    refuse("a join URL works only with --discovery");
+    refuse("a join URL works only with --discovery of `quorate join`");
 }
 
 function checkDiscoveryV3(settings: NodeSettings): void {
@@ -120,7 +126,9 @@ function checkDiscoveryV3(settings: NodeSettings): void {
   if (endpoints.some((endpoint) => endpoint.trim() === ""))
     refuse("--discovery-endpoints must not contain empty endpoints");
   if (token !== "" && settings.proxy !== "off")
-    refuse("--proxy cannot be used with --discovery-token; use --discovery or --initial-cluster");
+    refuse("--proxy cannot be used with --discovery-token", {
+      advice: "use --discovery or --initial-cluster",
+    });
   if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
     refuse("--discovery-cert and --discovery-key must be set together");
 }

@@ -63,21 +63,7 @@ export interface NodeConfig {
   readonly initialClusterToken: string;
   readonly discovery: string;
   readonly discoveryProxy: string;
-  readonly discoveryFallback: "proxy" | "exit" | "wait";
-  /** If true, `discovery` is the join URL without its secret. */
-  readonly hasJoinUrl: boolean;
-  /** Unchecked, from the URL or the variable. It overrides `secretFile`. */
-  readonly discoverySecret: string | undefined;
-  readonly secretFile: string;
-  readonly joinOnly: boolean;
-  readonly rejoin: boolean;
-  /** How long a member must be silent before it is replaced. */
-  readonly replaceAfterMs: number;
-  /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
-  readonly backupTo: string;
-  readonly backupIntervalMs: number;
-  /** The number of backups to keep, at least 1. */
-  readonly backupKeep: number;
+  readonly discoveryFallback: "proxy" | "exit";
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly nameServers: readonly HostPort[];

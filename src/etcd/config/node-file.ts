@@ -6,7 +6,7 @@
 
 import { createRequire } from "node:module";
 import { must, unreachable } from "#lib/assert.ts";
-import { messageOf, RefusedError } from "#lib/errors.ts";
+import { formatProblem, messageOf, RefusedError } from "#lib/errors.ts";
 import { type Flag, type FlagTable, text, type ValueType } from "#lib/flags/flags.ts";
 import { goList } from "#lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
@@ -138,7 +138,7 @@ function unknownKey(key: string, section: Section): LogNote {
   const correct = FILE_KEYS.get(key);
   const hint =
     correct === undefined
-      ? `the key is ignored${suggestion("", key, Object.keys(section))}`
+      ? formatProblem({ problem: "the key is ignored", advice: suggestion("", key, Object.keys(section)) })
       : `use ${correct}`;
   return { level: "warn", msg: "unknown key in the configuration file", fields: { key, hint } };
 }

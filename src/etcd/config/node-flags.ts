@@ -4,18 +4,22 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { boolean, type FlagValues, flagsOf, text, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { USE_JOIN } from "./agent-only.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
-import { JOIN_ONLY_FLAG, REJOIN_FLAG, REPLACE_AFTER_FLAG } from "./replace-flags.ts";
+
+const FALLBACK_FLAG = goChoice(
+  "action to take if the cluster is already full; as 3.6 or later, the default is exit",
+  ["proxy", "exit"],
+  "proxy",
+);
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -96,19 +100,14 @@ const GROUPS = {
     ),
     "initial-cluster-token": text("name that distinguishes clusters with the same peer URLs", "etcd-cluster"),
     "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
-    discovery: text("join URL or discovery URL, as printed by `quorate new`", "", "URL"),
-    "discovery-fallback": goChoice(
-      "action to take if the cluster is already full; as 3.6 or later, the default is exit; wait needs a join URL",
-      ["proxy", "exit", "wait"],
-      "proxy",
-    ),
-    "secret-file": extension(SECRET_FLAGS["secret-file"]),
-    "join-only": extension(JOIN_ONLY_FLAG),
-    rejoin: extension(REJOIN_FLAG),
-    "replace-after": extension(REPLACE_AFTER_FLAG),
-    "backup-to": extension(BACKUP_FLAGS["backup-to"]),
-    "backup-interval": extension(BACKUP_FLAGS["backup-interval"]),
-    "backup-keep": extension(BACKUP_FLAGS["backup-keep"]),
+    discovery: text("discovery URL, as printed by `quorate new`", "", "URL"),
+    "discovery-fallback": {
+      ...FALLBACK_FLAG,
+      parse(value: string) {
+        if (value === "wait") throw new Error(`a node cannot wait as a spare by itself; ${USE_JOIN}`);
+        return FALLBACK_FLAG.parse(value);
+      },
+    },
     "discovery-proxy": text("HTTP proxy for requests to the discovery service", "", "URL"),
     "discovery-token": text("token for v3 discovery; needs --discovery-endpoints", "", "TOKEN"),
     "discovery-endpoints": goList(

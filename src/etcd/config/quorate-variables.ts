@@ -1,5 +1,8 @@
 /** Lets a node read the variables that `quorate join` has for the same flags. Pure. */
+
+import { QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, withVariables } from "#lib/flags/parse.ts";
+import { AGENT_FLAG_NAMES } from "./agent-only.ts";
 import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 
@@ -9,7 +12,17 @@ export const OWN_FLAGS = Object.fromEntries(
 );
 
 /** A shell may export these for other commands, so they must not make a node join a cluster. */
-const OF_JOIN_ALONE = /^QUORATE_(?:DISCOVERY(?:_FALLBACK|_CACERT|_CERT|_KEY)?|DRY_RUN)$/;
+export const AGENT_VARIABLES: ReadonlySet<string> = new Set(
+  [
+    ...AGENT_FLAG_NAMES,
+    "discovery",
+    "discovery-fallback",
+    "discovery-cacert",
+    "discovery-cert",
+    "discovery-key",
+    "dry-run",
+  ].map((name) => variableName(name, QUORATE_PREFIX)),
+);
 
 /** Adds the `QUORATE_` variables of OWN_FLAGS, unless `given` has the flag. @throws UsageError for an invalid value. */
 export function withQuorateVariables(
@@ -18,7 +31,7 @@ export function withQuorateVariables(
   log: (note: LogNote) => void,
 ): GivenFlags {
   for (const [variable, text] of Object.entries(environment))
-    if (text && OF_JOIN_ALONE.test(variable))
+    if (text && AGENT_VARIABLES.has(variable))
       log({ level: "warn", msg: "a node ignores this variable of `quorate join`", fields: { variable } });
   return withVariables(OWN_FLAGS, given, environment, QUORATE_DIALECT);
 }

@@ -10,13 +10,14 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
+import { FLAG_WARNINGS, MSG } from "#lib/log/log-messages.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { rejectAgentFlags, rejectAgentVariables, rejectJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
-import { type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
+import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
-import { backupSettings, checkJoinOnly, joinSettings } from "./join-settings.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
@@ -57,6 +58,7 @@ export function readNodeConfig(
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
 ): NodeCommand {
+  rejectAgentFlags(argv.map((word) => /^--?([^=]+)/.exec(word)?.[1]));
   const commandLine = readEtcdFlags(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
   const flags = nodeSettings(commandLine);
@@ -82,16 +84,20 @@ export function readNodeConfig(
         "if provided",
       { path: file },
     );
+    rejectAgentFlags(notes.map(({ fields }) => fields["key"]));
     for (const note of notes) log(note);
     const settings = checked(clearedForDiscovery(settingsOf(given), false), given, early);
-    return { type: "run", config: complete(settings, fileOnly, environment, early, defaultHost) };
+    return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
   }
+  // The variables are logged next, and a damaged secret might not be recognized as one.
+  rejectJoinUrl(environment["ETCD_DISCOVERY"] ?? "");
+  rejectAgentVariables(environment, ETCD_PREFIX);
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
   for (const note of notes) log(note);
   const cleared = clearedForDiscovery(settingsOf(given), given.has("initial-cluster"));
   const settings = checked(withLongTimeouts(cleared, early), given, early);
   checkAdvertised(settings, given);
-  return { type: "run", config: complete(settings, NO_FILE, environment, early, defaultHost) };
+  return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
 }
 
 /** @throws RefusedError config_file */
@@ -163,7 +169,7 @@ function reportUnsupported(given: GivenFlags, early: Logger): void {
         if (flag.note?.startsWith("deprecated")) early.warn(`--${name} is ${flag.note}`);
         break;
       case "noEffect":
-        early.warn(`--${name} has no effect: ${flag.note}`);
+        early.warn(`--${name} has no effect: ${flag.note}`, { code: FLAG_WARNINGS.noEffect });
         break;
       case "refused":
         throw new RefusedError("not_supported", `--${name} is not supported: ${flag.note}`);
@@ -180,7 +186,10 @@ function reportFormerNames({ clusterVersion }: NodeSettings, given: GivenFlags, 
   for (const name of given.keys()) {
     const successor = NODE_FLAGS[name]?.successor;
     if (successor !== undefined)
-      early.warn(`--${name} is deprecated since etcd 3.6: use ${successor}`, { flag: name });
+      early.warn(`--${name} is deprecated since etcd 3.6: use ${successor}`, {
+        flag: name,
+        code: FLAG_WARNINGS.renamed,
+      });
   }
 }
 
@@ -188,22 +197,19 @@ function reportIneffectiveGates({ features }: NodeSettings, early: Logger): void
   for (const name of FEATURES) {
     const { isOn = false, noEffect } = FEATURE_GATES[name];
     if (noEffect !== undefined && features[name] !== isOn)
-      early.warn(`feature gate ${name} has no effect: ${noEffect}`);
+      early.warn(`feature gate ${name} has no effect: ${noEffect}`, { code: FLAG_WARNINGS.noEffect });
   }
 }
 
 function complete(
   settings: NodeSettings,
   fileOnly: FileOnly,
-  environment: Environment,
   early: Logger,
   defaultHost: () => string | undefined,
 ): NodeConfig {
-  const joining = joinSettings(settings.discovery, settings.secretFile, environment);
-  checkJoinOnly(settings, joining);
   const advertised = advertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
-  if (settings.dataDir === "") early.warn("'data-dir' was empty; using default", { "data-dir": dataDir });
+  if (settings.dataDir === "") early.warn(MSG.defaultDataDir, { "data-dir": dataDir });
   return {
     name: settings.name,
     dataDir,
@@ -234,13 +240,9 @@ function complete(
     initialCluster: initialCluster(settings, advertised.peers),
     initialClusterState: settings.initialClusterState,
     initialClusterToken: settings.initialClusterToken,
-    ...joining,
-    ...backupSettings(settings, joining),
+    discovery: settings.discovery,
     discoveryProxy: settings.discoveryProxy,
     discoveryFallback: settings.discoveryFallback,
-    replaceAfterMs: settings.replaceAfter,
-    joinOnly: settings.joinOnly,
-    rejoin: settings.rejoin,
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer,

@@ -49,10 +49,13 @@ function lockLog(log: string): Database.Database {
   return lockFile(log, path);
 }
 
-function lockFile(directory: string, path: string): Database.Database {
+/** Holds the lock until the result is closed or collected. It throws the errors of `lockDataDir`. */
+export function lockFile(directory: string, path: string): Database.Database {
   let database: Database.Database | undefined;
   try {
     database = new Database(path, { timeout: 0 });
+    // A journal file would need room, which a full disk does not have.
+    database.pragma("journal_mode = MEMORY");
     database.exec("BEGIN EXCLUSIVE");
     return database;
   } catch (error) {
@@ -69,11 +72,10 @@ function notLockable(directory: string, path: string, cause: unknown): Environme
 }
 
 function inUse(directory: string, why: string, cause?: unknown): EnvironmentError {
-  return new EnvironmentError(
-    "data_dir_in_use",
-    `the data directory ${directory} is in use: ${why}; stop that process, or choose another directory (--data-dir, --wal-dir)`,
-    { cause },
-  );
+  return new EnvironmentError("data_dir_in_use", `the data directory ${directory} is in use: ${why}`, {
+    advice: "stop that process, or choose another directory (--data-dir, --wal-dir)",
+    cause,
+  });
 }
 
 /** Describes the holder of a flock on any of the files. Returns undefined if no holder is known. */

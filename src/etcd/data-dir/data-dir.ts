@@ -2,10 +2,12 @@
  * Detects whether a data directory is a member's or a proxy's. Source: etcd `server/etcdmain/etcd.go`
  * (identifyDataDirOrDie).
  */
+
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
@@ -16,7 +18,7 @@ const KNOWN: ReadonlySet<string> = new Set([
   "proxy",
   "fixtures",
   "discovery-registration",
-  "recovery",
+  "agent",
 ]);
 const PERMISSIONS = 0o700;
 
@@ -27,14 +29,12 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
     logger.warn("found invalid file under data directory", { filename, "data-dir": dataDir });
   const [member, proxy] = [names.includes("member"), names.includes("proxy")];
   if (member && proxy) {
-    throw new EnvironmentError(
-      "data_dir",
-      `invalid datadir; both member and proxy directories exist; move one of ${dataDir}/member and ${dataDir}/proxy away`,
-    );
+    throw new EnvironmentError("data_dir", "invalid datadir; both member and proxy directories exist", {
+      advice: `move one of ${dataDir}/member and ${dataDir}/proxy away`,
+    });
   }
   const kind = member ? "member" : proxy ? "proxy" : "empty";
-  if (kind !== "empty")
-    logger.info("server has been already initialized", { "data-dir": dataDir, "dir-type": kind });
+  if (kind !== "empty") logger.info(MSG.alreadyInitialized, { "data-dir": dataDir, "dir-type": kind });
   return kind;
 }
 

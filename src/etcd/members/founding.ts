@@ -35,8 +35,8 @@ export function foundCluster(
     if (id === 0n || other !== undefined) {
       throw new RefusedError(
         "id_taken",
-        `member exists with identical ID ${formatId(id)}: ${JSON.stringify(name)} and ${JSON.stringify(other?.name ?? "")} hash to the same ID; give each member unique` +
-          " peer URLs",
+        `member exists with identical ID ${formatId(id)}: ${JSON.stringify(name)} and ${JSON.stringify(other?.name ?? "")} hash to the same ID`,
+        { advice: "give each member unique peer URLs" },
       );
     }
     founded.set(id, { id, peerUrls: urls.toSorted(), isLearner: false, name, clientUrls: [] });

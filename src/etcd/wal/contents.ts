@@ -102,7 +102,7 @@ function put(entries: Entry[], startIndex: number, entry: Entry, record: Located
  * The checksum does not cover a record's type, and an entry without data decodes as a state. Term and commit never
  * decrease, so this check catches most records with a damaged type.
  */
-function nextState(before: HardState, record: LocatedRecord): HardState {
+export function nextState(before: HardState, record: LocatedRecord): HardState {
   const now = decoded(record, decodeHardState);
   if (now.term < before.term || now.commit < before.commit)
     throw corrupt(

@@ -2,7 +2,7 @@
 import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 
 /** The advice for a member that has lost its log. */
-export const REPLACE =
+const REPLACE =
   "restore the data directory from a backup, or remove this member from the cluster and add it again with an empty data directory";
 
 /** Damage that a power failure cannot explain. Nothing after it can be trusted. */
@@ -12,19 +12,17 @@ export function corrupt(
   what: string,
   options?: ErrorOptions,
 ): EnvironmentError {
-  return new EnvironmentError(
-    "wal_corrupt",
-    `the log is damaged: ${file} at offset ${offset}: ${what}; ${REPLACE}`,
-    options,
-  );
+  return new EnvironmentError("wal_corrupt", `the log is damaged: ${file} at offset ${offset}: ${what}`, {
+    ...options,
+    advice: REPLACE,
+  });
 }
 
 /** The segments do not match each other or the snapshot. */
 export function mismatch(directory: string, what: string): EnvironmentError {
-  return new EnvironmentError(
-    "wal_mismatch",
-    `the log in ${directory} cannot be used: ${what}; check --data-dir and --wal-dir first; ${REPLACE}`,
-  );
+  return new EnvironmentError("wal_mismatch", `the log in ${directory} cannot be used: ${what}`, {
+    advice: `check --data-dir and --wal-dir first; ${REPLACE}`,
+  });
 }
 
 /** A failure to open or create the log. */
@@ -32,9 +30,10 @@ export function unusable(directory: string, error: unknown): EnvironmentError {
   if (error instanceof EnvironmentError) return error;
   const text = messageOf(error);
   const advice = isFull(error)
-    ? "; the disk is full: free some space there, then start this member again"
-    : "";
-  return new EnvironmentError("wal_open", `cannot use the log in ${directory}: ${text}${advice}`, {
+    ? "the disk is full: free some space there, then start this member again"
+    : undefined;
+  return new EnvironmentError("wal_open", `cannot use the log in ${directory}: ${text}`, {
+    advice,
     cause: error,
   });
 }
@@ -43,11 +42,10 @@ export function unusable(directory: string, error: unknown): EnvironmentError {
 export function writeFailed(directory: string, error: unknown): EnvironmentError {
   const text = messageOf(error);
   const advice = isFull(error) ? "the disk is full: free some space there" : "check the disk";
-  return new EnvironmentError(
-    "wal_write",
-    `cannot write the log in ${directory}: ${text}; ${advice}, then start this member again: no acknowledged data was lost`,
-    { cause: error },
-  );
+  return new EnvironmentError("wal_write", `cannot write the log in ${directory}: ${text}`, {
+    advice: `${advice}, then start this member again: no acknowledged data was lost`,
+    cause: error,
+  });
 }
 
 function isFull(error: unknown): boolean {

@@ -12,8 +12,9 @@ export function findProgram(name: string): string | undefined {
 export function requireProgram(name: string, otherwise: string): string {
   const path = findProgram(name);
   if (path !== undefined) return path;
-  const message = `cannot find an executable ${JSON.stringify(name)}; install it, or ${otherwise}`;
-  throw new EnvironmentError("program_missing", message);
+  throw new EnvironmentError("program_missing", `cannot find an executable ${JSON.stringify(name)}`, {
+    advice: `install it, or ${otherwise}`,
+  });
 }
 
 function isExecutable(path: string): boolean {

@@ -77,10 +77,9 @@ async function attempt<T>(path: string, work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     const text = messageOf(error);
-    throw new EnvironmentError(
-      "snap_write",
-      `cannot write ${path}: ${text}; check the free space and the directory's permissions`,
-      { cause: error },
-    );
+    throw new EnvironmentError("snap_write", `cannot write ${path}: ${text}`, {
+      advice: "check the free space and the directory's permissions",
+      cause: error,
+    });
   }
 }

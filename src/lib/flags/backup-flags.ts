@@ -14,10 +14,6 @@ export function destinationFlag(help: string): Flag<string> {
 
 export const BACKUP_FLAGS = {
   "backup-to": destinationFlag("directory or s3://BUCKET/PREFIX for encrypted backups; needs a join URL"),
-  "backup-interval": {
-    ...duration("time between backups", "1h", 1000, WEEK_MS),
-    // A configuration file would give a Go duration in nanoseconds, and bypass the minimum.
-    type: "string",
-  } satisfies Flag<number>,
+  "backup-interval": duration("time between backups", "1h", 1000, WEEK_MS),
   "backup-keep": integer("number of backups to keep", 24, 1, 10_000),
 };

@@ -56,7 +56,12 @@ export interface BadValue extends NamedFlag {
 /** If the problem is in a group of one-letter flags, `letters` is that group from the offending letter on. */
 export type FlagProblem =
   | { readonly type: "badSyntax"; readonly argument: string }
-  | { readonly type: "unknownFlag"; readonly name: string; readonly hint: string; readonly letters?: string }
+  | {
+      readonly type: "unknownFlag";
+      readonly name: string;
+      readonly hint?: string | undefined;
+      readonly letters?: string;
+    }
   | (NamedFlag & { readonly type: "missingValue"; readonly letters?: string })
   | BadValue;
 
@@ -124,7 +129,7 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
 function shortFlagsIn(letters: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
   const [letter, rest] = [letters.slice(0, 1), letters.slice(1)];
   const entry = Object.entries(flags).findLast(([, { short }]) => short === letter);
-  if (entry === undefined) throw dialect.error({ type: "unknownFlag", name: letter, hint: "", letters });
+  if (entry === undefined) throw dialect.error({ type: "unknownFlag", name: letter, letters });
   const [name, flag] = entry;
   if (rest === "") return [{ name, flag, text: undefined, letters }];
   if (rest.startsWith("=") || !isSwitch(flag)) return [{ name, flag, text: rest.replace(/^=/, "") }];
@@ -220,7 +225,9 @@ function usageError(problem: FlagProblem): UsageError {
     case "badSyntax":
       return new UsageError(`bad flag syntax: ${problem.argument}`);
     case "unknownFlag":
-      return new UsageError(`unknown flag --${problem.name}${problem.hint || "; --help lists the flags"}`);
+      return new UsageError(`unknown flag --${problem.name}`, {
+        advice: problem.hint ?? "--help lists the flags",
+      });
     case "missingValue":
       return new UsageError(
         `--${problem.name} needs a value (${problem.flag.placeholder}): ${problem.flag.help}`,
@@ -240,7 +247,7 @@ function usageError(problem: FlagProblem): UsageError {
 /** @throws UsageError if there is any positional argument. */
 export function refuseArguments([extra]: readonly string[]): void {
   if (extra !== undefined)
-    throw new UsageError(
-      `unexpected argument ${JSON.stringify(extra)}; flags begin with --, and a value with spaces needs quotes`,
-    );
+    throw new UsageError(`unexpected argument ${JSON.stringify(extra)}`, {
+      advice: "flags begin with --, and a value with spaces needs quotes",
+    });
 }

@@ -3,6 +3,7 @@
  * another version of quorate may use them.
  */
 
+import { formatProblem } from "../errors.ts";
 import { suggestion } from "../suggestion.ts";
 import { type FlagGroups, QUORATE_PREFIX, variablesOf } from "./flags.ts";
 import type { Environment } from "./parse.ts";
@@ -34,7 +35,10 @@ export function unknownVariableWarning(
   tables: readonly FlagGroups[],
   prefix = QUORATE_PREFIX,
 ): string {
-  return `ignoring unknown variable ${name}${suggestion("", name, namesOf(tables, prefix))}`;
+  return formatProblem({
+    problem: `ignoring unknown variable ${name}`,
+    advice: suggestion("", name, namesOf(tables, prefix)),
+  });
 }
 
 function namesOf(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {

@@ -17,6 +17,7 @@ import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registr
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
@@ -81,8 +82,8 @@ export function checkJoinsWithoutToken(config: NodeConfig): void {
   if (config.initialClusterState === "existing" && discoveryToken(config) !== "") {
     throw new RefusedError(
       "discovery_existing",
-      `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster; ` +
-        "use --initial-cluster as `etcdctl member add` printed it",
+      `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster`,
+      { advice: "use --initial-cluster as `etcdctl member add` printed it" },
     );
   }
 }
@@ -140,13 +141,13 @@ async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): 
     const mayProxy = config.discoveryV3 === undefined && config.discoveryFallback === "proxy";
     if (!(error instanceof ClusterFullError) || !mayProxy) throw error;
     removeRegistrationMark(config.dataDir);
-    logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
+    logger.warn(MSG.proxyFallback, { "fallback-proxy": "proxy", error });
     return { type: "proxy", peerUrls: urlsOf(initialCluster(error.values, tokenUrl)) };
   }
 }
 
 /** Computes the IDs of a new cluster. @throws RefusedError local_name */
-export function founded(cluster: InitialCluster, name: string): Bootstrap {
+function founded(cluster: InitialCluster, name: string): Bootstrap {
   const { id, members } = foundCluster(cluster.members, cluster.token);
   const self = memberId(ownUrls(cluster, name), cluster.token);
   return { type: "member", memberId: self, clusterId: id, isNew: true, members };
@@ -165,12 +166,12 @@ async function checkNotFounded(
     if (remote === undefined) continue;
     const known = remote.members.find(({ id }) => id === self);
     if (known === undefined || known.clientUrls.length === 0) return;
-    throw new RefusedError(
-      "already_bootstrapped",
-      `member ${formatId(self)} has already been bootstrapped; ${url} knows it as ${JSON.stringify(known.name)}. Check --data-dir. If the data is lost, run ` +
+    throw new RefusedError("already_bootstrapped", `member ${formatId(self)} has already been bootstrapped`, {
+      advice:
+        `${url} knows it as ${JSON.stringify(known.name)}. Check --data-dir. If the data is lost, run ` +
         `\`etcdctl member remove ${formatId(self)}\`, \`etcdctl member add\`, and start with ` +
         "--initial-cluster-state=existing",
-    );
+    });
   }
 }
 

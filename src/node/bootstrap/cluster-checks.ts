@@ -16,11 +16,10 @@ export function staticCluster(text: string, token: string): InitialCluster {
     return { text: formatUrlsMap(members), token, members };
   } catch (error) {
     const why = messageOf(error);
-    throw new RefusedError(
-      "initial_cluster",
-      `error setting up initial cluster: ${why}; --initial-cluster must be NAME=URL,NAME=URL…, but is ${JSON.stringify(text)}`,
-      { cause: error },
-    );
+    throw new RefusedError("initial_cluster", `error setting up initial cluster: ${why}`, {
+      advice: `--initial-cluster must be NAME=URL,NAME=URL…, but is ${JSON.stringify(text)}`,
+      cause: error,
+    });
   }
 }
 
@@ -30,8 +29,12 @@ export function ownUrls({ members }: InitialCluster, name: string): readonly str
   if (urls !== undefined) return urls;
   throw new RefusedError(
     "local_name",
-    `couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration; it has ` +
-      `${members.size === 0 ? "no names" : [...members.keys()].join(", ")} (--name, --initial-cluster)`,
+    `couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`,
+    {
+      advice:
+        "it has " +
+        `${members.size === 0 ? "no names" : [...members.keys()].join(", ")} (--name, --initial-cluster)`,
+    },
   );
 }
 
@@ -44,8 +47,8 @@ export function checkUnique({ members, text }: InitialCluster): void {
       if (owner !== undefined) {
         throw new RefusedError(
           "duplicate_url",
-          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member a unique peer ` +
-            "URL",
+          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}`,
+          { advice: "give each member a unique peer URL" },
         );
       }
       owners.set(url, name);

@@ -6,6 +6,7 @@
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
@@ -64,8 +65,12 @@ async function fetchMembers(urls: readonly string[], { client, logger }: Existin
   throw new RefusedError(
     "cluster_unreachable",
     "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " +
-      `given URLs; ${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` +
-      "them",
+      "given URLs",
+    {
+      advice:
+        `${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` +
+        "them",
+    },
   );
 }
 
@@ -78,7 +83,8 @@ export async function matchMembers(
   if (remote.length !== members.size) {
     throw differ(
       remote,
-      `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}; run \`etcdctl member add\` first, and use the list that it prints`,
+      `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}`,
+      "run `etcdctl member add` first, and use the list that it prints",
     );
   }
   const found = new Map<Member, string>();
@@ -108,9 +114,9 @@ async function matchByAddress(
   );
 }
 
-function differ(remote: readonly Member[], why: string): RefusedError {
+function differ(remote: readonly Member[], why: string, advice?: string): RefusedError {
   const shown = remote.map(({ id, peerUrls }) => `${formatId(id)}=${peerUrls.join(",")}`).join(" ");
-  return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`);
+  return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`, { advice });
 }
 
 /** At least one member must report a cluster version, and this node must support every reported one. */
@@ -139,7 +145,8 @@ async function checkVersions(
   if (!answered) {
     throw new RefusedError(
       "incompatible",
-      "incompatible with current running cluster: no member reported the cluster version; check that the members are running and have a leader",
+      "incompatible with current running cluster: no member reported the cluster version",
+      { advice: "check that the members are running and have a leader" },
     );
   }
 }
@@ -150,7 +157,7 @@ async function versionOfMember(
   logger: Logger,
 ): Promise<string> {
   const warn = (url: string, error: unknown): void =>
-    logger.warn("failed to get version", {
+    logger.warn(MSG.versionUnknown, {
       "remote-member-id": formatId(id),
       address: `${url}/version`,
       error,

@@ -50,7 +50,7 @@ export async function usesAddresses({ advertisePeerUrls, peerTls }: NodeConfig):
 export async function withAddress(url: string): Promise<string> {
   const { scheme, host, port } = parseUrl(url);
   const [address] = await servedAddresses(host).catch((cause: unknown) => {
-    throw new RefusedError("srv_lookup", `${lookupFailure(host, cause)}; ${nameServerAdvice()}`, { cause });
+    throw new RefusedError("srv_lookup", lookupFailure(host, cause), { advice: nameServerAdvice(), cause });
   });
   return address === undefined ? url : `${scheme}://${joinHostPort(address, port)}`;
 }

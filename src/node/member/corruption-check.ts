@@ -90,7 +90,11 @@ export class CorruptionCheck {
     if (mismatches > 0) {
       throw new EnvironmentError(
         "corrupt",
-        `${self} found data inconsistency with peers: ${plural(mismatches, "peer has", "peers have")} different data at revision ${own.revision}; run \`etcdctl endpoint hashkv --cluster\` to find the member that differs, then remove it and add it again with an empty data directory`,
+        `${self} found data inconsistency with peers: ${plural(mismatches, "peer has", "peers have")} different data at revision ${own.revision}`,
+        {
+          advice:
+            "run `etcdctl endpoint hashkv --cluster` to find the member that differs, then remove it and add it again with an empty data directory",
+        },
       );
     }
     this.#log.info("initial corruption checking passed; no corruption", { "local-member-id": self });

@@ -11,6 +11,7 @@ import type { Wal } from "#etcd/wal/ports.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
@@ -372,7 +373,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         this.#leaderChanged(effect);
         break;
       case "published":
-        this.#log.info("published local member to cluster through raft", this.#ids);
+        this.#log.info(MSG.memberPublished, this.#ids);
         this.#published.resolve();
         break;
       case "fetchVersions":
@@ -438,11 +439,11 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   #leaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
     const { metrics, peerStats } = this.#options;
-    if (leader === NONE) this.#log.info("lost leader", { term });
+    if (leader === NONE) this.#log.info(MSG.leaderLost, { term });
     else {
       metrics.leaderChanged();
       const who = { "leader-id": formatId(leader), "leader-name": this.replica.cluster.member(leader)?.name };
-      this.#log.info("elected leader", { ...who, "is-local": isSelf, term });
+      this.#log.info(MSG.leaderElected, { ...who, "is-local": isSelf, term });
     }
     if (isSelf) peerStats.becameLeader(Date.now());
     const leaderChange = this.#leaderChange;
@@ -457,7 +458,7 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   #versionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
     if (from === undefined)
-      this.#log.info("set initial cluster version", { ...this.#ids, "cluster-version": to });
+      this.#log.info(MSG.initialClusterVersion, { ...this.#ids, "cluster-version": to });
     else this.#log.info("updated cluster version", { ...this.#ids, from, to });
   }
 

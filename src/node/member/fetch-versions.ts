@@ -1,6 +1,7 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 
 import type { Member } from "#etcd/members/member.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -27,7 +28,7 @@ async function fetchVersion(
     try {
       return (await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS })).server;
     } catch (error) {
-      logger.warn("failed to get version", { "remote-member-id": formatId(id), url, error });
+      logger.warn(MSG.versionUnknown, { "remote-member-id": formatId(id), url, error });
     }
   }
   return undefined;

@@ -1,5 +1,7 @@
 /** Transfers leadership. Source: etcd `server/etcdserver/server.go` (MoveLeader, TransferLeadership). */
+
 import { once } from "node:events";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -27,14 +29,14 @@ export class LeadershipTransfer implements LeadershipPort {
       "current-leader-member-id": self,
       "transferee-member-id": formatId(to),
     };
-    this.#log.info("leadership transfer starting", fields);
+    this.#log.info(MSG.transferStarting, fields);
     engine.input((replica) => replica.transferLeadership(to));
     while (engine.leader !== to) {
       if (signal.aborted) throw RPC_ERRORS.leaderTransferTimeout;
       if (!engine.isUp) throw RPC_ERRORS.stopped;
       await once(engine.sameLeader, "abort", { signal }).catch(() => undefined);
     }
-    this.#log.info("leadership transfer finished", fields);
+    this.#log.info(MSG.transferFinished, fields);
   }
 
   /**
@@ -55,7 +57,7 @@ export class LeadershipTransfer implements LeadershipPort {
       return;
     }
     const fields = { "local-member-id": formatId(engine.memberId), "transferee-member-id": formatId(to) };
-    this.#log.info("leadership transfer starting", fields);
+    this.#log.info(MSG.transferStarting, fields);
     engine.input((replica) => replica.transferLeadership(to));
     const deadline = performance.now() + engine.electionTimeoutMs;
     // Keep running while there is no leader: the candidate may need this member's vote.
@@ -68,6 +70,6 @@ export class LeadershipTransfer implements LeadershipPort {
       }
       await engine.leaderChangeOr(left);
     }
-    this.#log.info("leadership transfer finished", fields);
+    this.#log.info(MSG.transferFinished, fields);
   }
 }

@@ -157,11 +157,12 @@ export async function openPeerListeners(
   const common = commonOptions("peer", config, logger, limits);
   return openAll(
     config.listenPeerUrls.map((url) => {
-      const refusal = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; set --peer-cert-file and --peer-key-file, or --peer-auto-tls`;
+      const refusal = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`;
+      const advice = "set --peer-cert-file and --peer-key-file, or --peer-auto-tls";
       return {
         ...serving,
         ...common,
-        ...urlOptions("--listen-peer-urls", url, tls, refusal),
+        ...urlOptions("--listen-peer-urls", url, tls, refusal, advice),
         isForPeers: true,
       };
     }),
@@ -214,9 +215,9 @@ function commonOptions(
 }
 
 /** @throws UsageError with the text `refusal` for an https URL without a certificate. */
-function urlOptions(flag: string, url: ListenUrl, { server }: TlsSide, refusal: string) {
+function urlOptions(flag: string, url: ListenUrl, { server }: TlsSide, refusal: string, advice?: string) {
   const secure = isSecure(url);
-  if (secure && server === undefined) throw new UsageError(refusal);
+  if (secure && server === undefined) throw new UsageError(refusal, { advice });
   return {
     address: addressOf(url),
     namedBy: `${flag} ${url.text}`,

@@ -260,9 +260,9 @@ function idIn(key: string): bigint {
 
 function unreadable(key: string, value: string | undefined): RefusedError {
   const what = value === undefined ? "is malformed" : `has the value ${JSON.stringify(value)}`;
-  return new RefusedError(
-    "v2_snapshot",
-    `the members of the cluster cannot be read: ${key} ${what}; the snapshot is damaged: start from another one, ` +
+  return new RefusedError("v2_snapshot", `the members of the cluster cannot be read: ${key} ${what}`, {
+    advice:
+      "the snapshot is damaged: start from another one, " +
       "or remove this member and add it again with an empty data directory",
-  );
+  });
 }

@@ -93,6 +93,7 @@ export function versionTooLow(clusterVersion: string): EnvironmentError {
   return new EnvironmentError(
     "version_too_low",
     "invalid downgrade; server version is lower than determined cluster version: the cluster " +
-      `version is ${clusterVersion}; run that version or a newer one (--cluster-version)`,
+      `version is ${clusterVersion}`,
+    { advice: "run that version or a newer one (--cluster-version)" },
   );
 }

@@ -105,6 +105,7 @@ function badResponse(peerUrl: string, path: string, response: HttpResponse, why:
   const shown = JSON.stringify(response.body.slice(0, 200));
   return new EnvironmentError(
     "peer_answer",
-    `the response from ${peerUrl}${path} ${why}: status ${response.status}, ${shown}; check that this is the peer URL of an etcd member`,
+    `the response from ${peerUrl}${path} ${why}: status ${response.status}, ${shown}`,
+    { advice: "check that this is the peer URL of an etcd member" },
   );
 }

@@ -3,6 +3,7 @@
  * `rafthttp/peer_status.go`).
  */
 
+import { MSG } from "#lib/log/log-messages.ts";
 import { type LogFields } from "#lib/log/logger.ts";
 import { type DialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -45,7 +46,7 @@ export class PeerLink {
     if (this.#since !== undefined) return;
     this.#since = performance.now();
     this.counters.active = true;
-    this.#log("info", "peer became active", { "peer-id": formatId(this.id) });
+    this.#log("info", MSG.peerActive, { "peer-id": formatId(this.id) });
   }
 
   /** The arguments form etcd's message: `failed to ACTION ID on SOURCE (REASON)`. */
@@ -57,7 +58,7 @@ export class PeerLink {
     }
     this.stop();
     this.counters.disconnected += 1;
-    this.#log("warn", "peer became inactive (message send to peer failed)", {
+    this.#log("warn", MSG.peerInactive, {
       "peer-id": formatId(this.id),
       error,
     });

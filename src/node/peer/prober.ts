@@ -2,8 +2,9 @@
  * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
  * `github.com/xiang90/probing`).
  */
+import { MSG } from "#lib/log/log-messages.ts";
 import { failureText } from "#wire/client/failure-text.ts";
-import { requestMember } from "#wire/client/http-client.ts";
+import { PeerUnreachableError, requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type PeerLink } from "./peer-link.ts";
 
@@ -42,9 +43,10 @@ export class Prober {
       const remoteMs = await this.#fetchTime();
       this.#record(performance.now() - startedAt, remoteMs);
     } catch (error) {
-      const reason = failureText(error);
+      const text = failureText(error);
+      const reason = error instanceof PeerUnreachableError ? error.reason : undefined;
       if (this.#abort.signal.aborted) return;
-      this.#warn("unhealthy", "prober detected unhealthy status", { error: reason });
+      this.#warn("unhealthy", MSG.peerUnhealthy, { error: text, reason });
     } finally {
       this.#isProbing = false;
     }

@@ -6,6 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { orRefusal, RefusedError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
@@ -111,7 +112,7 @@ export class RaftHandler {
     if (!this.#directory.isPeer(from)) {
       // The sender may have joined in a log entry that this member has not applied yet.
       this.#recordSender(from, request);
-      this.#warn("failed to find remote peer in cluster", { ...about, "cluster-id": this.#clusterId });
+      this.#warn(MSG.peerUnknown, { ...about, "cluster-id": this.#clusterId });
       sendError(response, 404, "error sender not found");
       return;
     }

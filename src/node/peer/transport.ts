@@ -1,6 +1,7 @@
 /** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { MSG } from "#lib/log/log-messages.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
@@ -102,7 +103,7 @@ export class PeerTransport implements PeerDirectory {
       this.#remotes.delete(oldest);
     }
     this.#remotes.set(id, new Pipeline(new PeerLink(this.#context, id, urls)));
-    this.#log("added new remote peer", id, peerUrls);
+    this.#log(MSG.newPeerAdded, id, peerUrls);
   }
 
   addPeer(id: bigint, peerUrls: readonly string[]): void {
@@ -112,7 +113,7 @@ export class PeerTransport implements PeerDirectory {
     this.#remotes.get(id)?.stop();
     this.#remotes.delete(id);
     this.#peers.set(id, new Peer(this.#context, id, urls));
-    this.#log("added remote peer", id, peerUrls);
+    this.#log(MSG.peerAdded, id, peerUrls);
   }
 
   updatePeer(id: bigint, peerUrls: readonly string[]): void {
@@ -125,7 +126,7 @@ export class PeerTransport implements PeerDirectory {
     const urls = this.#usable(id, peerUrls);
     if (urls.length === 0) return;
     peer.link.picker.update(urls);
-    this.#log("updated remote peer", id, peerUrls);
+    this.#log(MSG.peerUpdated, id, peerUrls);
   }
 
   /** Later stream requests from this ID get 410 if `PeerSink.isRemoved` is true for it. */
@@ -141,7 +142,7 @@ export class PeerTransport implements PeerDirectory {
     this.#context.stats.removePeer(id);
     const stopping = peer.stop().finally(() => this.#stopping.delete(stopping));
     this.#stopping.add(stopping);
-    this.#log("removed remote peer", id, []);
+    this.#log(MSG.peerRemoved, id, []);
   }
 
   /** Called before the members of an installed snapshot are added. */

@@ -1,5 +1,6 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
@@ -57,7 +58,7 @@ export class Endpoints {
     const available = this.available();
     if (available.length > 0 && !this.#hasFound) {
       this.#hasFound = true;
-      logger.info("endpoints found", { endpoints: available.map(({ url }) => url.text) });
+      logger.info(MSG.endpointsFound, { endpoints: available.map(({ url }) => url.text) });
     }
     const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
     this.#timer = setTimeout(

@@ -2,9 +2,11 @@
  * Starts the v2 proxy, for `--proxy on|readonly` or for a node that found its cluster full. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`.
  */
+
 import { join } from "node:path";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
@@ -41,7 +43,7 @@ export async function startProxy(
   findPeers: () => Promise<readonly string[]>,
   logger: Logger,
 ): Promise<Proxy> {
-  logger.info("v2 API proxy starting");
+  logger.info(MSG.proxyStarting);
   const folder = join(config.dataDir, PROXY_FOLDER);
   const file = new ClusterFile(folder);
   const peerUrls = await knownPeers(config, file, findPeers, logger);
@@ -90,7 +92,7 @@ export async function startProxy(
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
     const listeners = await openClientListeners(config, front, { ...serving, budget }, logger);
     const clientUrls = listeners.flatMap(({ urls }) => urls);
-    for (const host of clientUrls) logger.info("v2 proxy started listening on client requests", { host });
+    for (const host of clientUrls) logger.info(MSG.proxyListening, { host });
     return {
       clientUrls,
       async close(deadlineMs) {
@@ -127,7 +129,7 @@ async function knownPeers(
   const kept = file.read();
   if (kept === undefined) {
     const found = await findPeers();
-    logger.info("proxy using peer URLS", { "peer-urls": found });
+    logger.info(MSG.proxyPeerUrls, { "peer-urls": found });
     return found;
   }
   const ignored = (what: string): void =>
@@ -136,7 +138,7 @@ async function knownPeers(
     });
   if (config.discovery !== "") ignored("discovery token");
   if (config.discoverySrv !== "") ignored("DNS SRV discovery");
-  logger.info("proxy using peer URLS from cluster file", { "peer-urls": kept, "cluster-file": file.path });
+  logger.info(MSG.proxyStoredPeerUrls, { "peer-urls": kept, "cluster-file": file.path });
   return kept;
 }
 

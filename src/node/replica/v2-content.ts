@@ -23,9 +23,13 @@ export function refuseV2Content(tree: Uint8Array, stage: string): void {
     if (name === CLUSTER_DIRECTORY || visible.length === 0) continue;
     throw new RefusedError(
       "v2_content",
-      `detected disallowed custom content in v2store for stage --v2-deprecation=${stage}; start with ` +
-        "--v2-deprecation=not-yet, remove the v2 keys and users, and wait for a snapshot " +
-        "(--snapshot-count)",
+      `detected disallowed custom content in v2store for stage --v2-deprecation=${stage}`,
+      {
+        advice:
+          "start with " +
+          "--v2-deprecation=not-yet, remove the v2 keys and users, and wait for a snapshot " +
+          "(--snapshot-count)",
+      },
     );
   }
 }

@@ -82,7 +82,7 @@ export class BackendWriter {
   release(): void {
     if (!("db" in this.#state)) return;
     const { db, log } = this.#state;
-    this.#state = { code: "backend_closed", message: `v3 database ${this.#path}: it is closed` };
+    this.#state = { code: "backend_closed", problem: `v3 database ${this.#path}: it is closed` };
     closeSync(log);
     db.close();
   }

@@ -36,7 +36,9 @@ export function exportForEtcd(folder: string): Promise<ExportResult> {
  */
 export async function exportSnapshot(folder: string, path: string): Promise<ExportResult> {
   if (existsSync(path)) {
-    throw new RefusedError("file_exists", `${path} already exists; choose another file or move it away`);
+    throw new RefusedError("file_exists", `${path} already exists`, {
+      advice: "choose another file or move it away",
+    });
   }
   return exportTo(folder, path, withHash);
 }
@@ -75,6 +77,7 @@ function refuseNewer(path: string, consistentIndex: number): void {
   if (index <= consistentIndex) return;
   throw new RefusedError(
     "newer_database",
-    `${path} is at entry ${index}, but quorate's database is at ${consistentIndex}: etcd has run here since; start quorate once to import its changes`,
+    `${path} is at entry ${index}, but quorate's database is at ${consistentIndex}: etcd has run here since`,
+    { advice: "start quorate once to import its changes" },
   );
 }

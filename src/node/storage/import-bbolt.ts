@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { RefusedError, toProblem } from "#lib/errors.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
@@ -36,7 +36,9 @@ export async function importBbolt(from: string, to: string): Promise<void> {
   if (result.type === "done") return;
   await rm(to, { force: true });
   const { failure } = result;
-  throw result.type === "refused" ? new RefusedError(failure.code, failure.message) : fromFailure(failure);
+  throw result.type === "refused"
+    ? new RefusedError(failure.code, failure.problem, { advice: failure.advice })
+    : fromFailure(failure);
 }
 
 function convertOnThread(workerData: ImportData): Promise<ImportResult> {
@@ -62,7 +64,7 @@ export async function convertBbolt(data: ImportData): Promise<ImportResult> {
     return { type: "done" };
   } catch (error) {
     if (error instanceof RefusedError)
-      return { type: "refused", failure: { code: error.code, message: error.message } };
+      return { type: "refused", failure: { code: error.code, ...toProblem(error) } };
     return { type: "failed", failure: toFailure(to, error) };
   }
 }

@@ -113,16 +113,20 @@ function checkAgainstLog(
   if (isNew && consistentIndex > 0) {
     throw new EnvironmentError(
       "log_gone",
-      `${folder} contains a member's v3 database, but its log is missing; if the log is elsewhere, set ` +
-        "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
-        "empty data directory",
+      `${folder} contains a member's v3 database, but its log is missing`,
+      {
+        advice:
+          "if the log is elsewhere, set " +
+          "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
+          "empty data directory",
+      },
     );
   }
   if (consistentIndex >= snapshotIndex || isUnused || isReceived(folder, snapshotIndex)) return;
   throw new EnvironmentError(
     "backend_behind",
-    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex}): data is missing; ` +
-      "remove this member from the cluster and add it again with an empty data directory",
+    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex}): data is missing`,
+    { advice: "remove this member from the cluster and add it again with an empty data directory" },
   );
 }
 
@@ -266,7 +270,8 @@ async function readLocal<T>(path: string, work: () => T | Promise<T>): Promise<T
     return await work();
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
-    throw new EnvironmentError("backend_damaged", `cannot use the database ${path}: ${error.message}`, {
+    throw new EnvironmentError("backend_damaged", `cannot use the database ${path}: ${error.problem}`, {
+      advice: error.advice,
       cause: error,
     });
   }

@@ -28,6 +28,8 @@ export interface RestoreOptions {
   readonly bumpTo: number | undefined;
   /** An alarm names a member of the old cluster, and would block the new cluster's writes. */
   readonly clearsAlarms?: boolean;
+  /** Gets each encoded KeyValue. Use it only with `bumpTo`, which hides the gaps in the history. */
+  readonly omitsRevision?: ((stored: Uint8Array) => boolean) | undefined;
 }
 
 /** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
@@ -42,7 +44,7 @@ export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): B
   return [...names].map((name) => {
     const items = replaced[name]?.toSorted((a, b) => compareBytes(a.key, b.key));
     if (items !== undefined) return { name, items: () => items };
-    if (name === "key") return { name, items: () => bumped(from, options.bumpTo) };
+    if (name === "key") return { name, items: () => bumped(from, options) };
     return { name, items: () => from.items(name) };
   });
 }
@@ -57,8 +59,8 @@ function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: Restore
 }
 
 /** etcd bumps the revision by writing one without key and value, which the compaction removes. */
-function* bumped(from: BboltDatabase, bumpTo: number | undefined): Generator<BboltItem> {
-  yield* from.items("key");
+function* bumped(from: BboltDatabase, { bumpTo, omitsRevision }: RestoreOptions): Generator<BboltItem> {
+  for (const item of from.items("key")) if (omitsRevision?.(item.value) !== true) yield item;
   if (bumpTo !== undefined) yield { key: encodeRevisionKey(bumpTo, 0, false), value: new Uint8Array(0) };
 }
 

@@ -16,7 +16,8 @@ export async function checkSnapshotHash(path: string): Promise<void> {
     throw new RefusedError(
       "snapshot_hash",
       `snapshot missing hash but --skip-hash-check=false: ${path} has ${size} bytes and was not saved by ` +
-        "`snapshot save`; if it is a copy of member/snap/db, use --skip-hash-check",
+        "`snapshot save`",
+      { advice: "if it is a copy of member/snap/db, use --skip-hash-check" },
     );
   }
   const hash = createHash("sha256");
@@ -28,7 +29,8 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   if (given === actual) return;
   throw new RefusedError(
     "snapshot_hash",
-    `expected sha256 ${given}, got ${actual}: ${path} is damaged or incomplete; use another copy or snapshot`,
+    `expected sha256 ${given}, got ${actual}: ${path} is damaged or incomplete`,
+    { advice: "use another copy or snapshot" },
   );
 }
 

@@ -278,10 +278,9 @@ export class SqliteBackend implements Backend {
   /** @throws RefusedError too_many_views */
   takeView(): BackendView {
     if (this.#views.size >= VIEWS_MAX)
-      throw new RefusedError(
-        "too_many_views",
-        `${VIEWS_MAX} views of the v3 database are open; try again when one has closed`,
-      );
+      throw new RefusedError("too_many_views", `${VIEWS_MAX} views of the v3 database are open`, {
+        advice: "try again when one has closed",
+      });
     this.commit();
     const barrier = createBarrier();
     const thread = isUpgraded() ? "main" : "own";

@@ -1,21 +1,21 @@
 /** Error codes and advice for failures of the v3 database file. */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.ts";
 
 /** A member cannot rebuild a damaged file from its log, because the log starts after a snapshot. */
 const REPLACE =
-  "; remove this member from the cluster and add it again with an empty data directory, or restore a snapshot " +
+  "remove this member from the cluster and add it again with an empty data directory, or restore a snapshot " +
   "(`quorate ctl snapshot restore`)";
 
 const ADVICE: SqliteAdvice = {
-  readOnly: ["backend_read_only", ""],
-  denied: ["backend_unwritable", ""],
-  missing: ["backend_missing", ""],
-  inUse: ["backend_in_use", "; stop that process"],
-  notDatabase: ["backend_damaged", REPLACE],
-  damaged: ["backend_damaged", REPLACE],
-  io: ["disk_error", ""],
+  readOnly: { code: "backend_read_only" },
+  denied: { code: "backend_unwritable" },
+  missing: { code: "backend_missing" },
+  inUse: { code: "backend_in_use", advice: "stop that process" },
+  notDatabase: { code: "backend_damaged", advice: REPLACE },
+  damaged: { code: "backend_damaged", advice: REPLACE },
+  io: { code: "disk_error" },
 };
 
 /** Whether a failure stops the member or only fails one request. */
@@ -28,28 +28,33 @@ const RETRY: Readonly<Record<Scope, string>> = {
 
 /** Wraps an error that the environment caused, and returns any other error unchanged. */
 export function sqliteFailure(path: string, error: unknown, scope: Scope = "member"): unknown {
-  const failure = explainSqliteError(error, { ...ADVICE, diskFull: ["disk_full", RETRY[scope]] });
+  const failure = explainSqliteError(error, {
+    ...ADVICE,
+    diskFull: { code: "disk_full", advice: RETRY[scope] },
+  });
   if (failure === undefined) return error;
-  return new EnvironmentError(failure.code, `v3 database ${path}: ${failure.reason}`, { cause: error });
+  return new EnvironmentError(failure.code, `v3 database ${path}: ${failure.problem}`, {
+    advice: failure.advice,
+    cause: error,
+  });
 }
 
 /** The error for a valid SQLite file that this version of quorate did not write. */
 export function damaged(path: string, reason: string): EnvironmentError {
-  return new EnvironmentError("backend_damaged", `v3 database ${path}: ${reason}${REPLACE}`);
+  return new EnvironmentError("backend_damaged", `v3 database ${path}: ${reason}`, { advice: REPLACE });
 }
 
 /** An error as plain data. An Error object would lose its class and code between threads. */
-export interface SqliteFailure {
+export interface SqliteFailure extends Problem {
   readonly code: ErrorCode;
-  readonly message: string;
 }
 
 /** @throws `error` itself if it is our own bug, which ends the thread. */
 export function toFailure(path: string, error: unknown, scope?: Scope): SqliteFailure {
   const failure = sqliteFailure(path, error, scope);
   if (!(failure instanceof EnvironmentError)) throw error;
-  return { code: failure.code, message: failure.message };
+  return { code: failure.code, ...toProblem(failure) };
 }
 
-export const fromFailure = ({ code, message }: SqliteFailure): EnvironmentError =>
-  new EnvironmentError(code, message);
+export const fromFailure = ({ code, problem, advice }: SqliteFailure): EnvironmentError =>
+  new EnvironmentError(code, problem, { advice });

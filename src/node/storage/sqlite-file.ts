@@ -135,7 +135,8 @@ function checkFormat(db: Database.Database, path: string): void {
   if (pragma("user_version") !== FORMAT)
     throw new EnvironmentError(
       "newer_database",
-      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${FORMAT}; upgrade quorate`,
+      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${FORMAT}`,
+      { advice: "upgrade quorate" },
     );
 }
 

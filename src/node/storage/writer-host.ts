@@ -64,8 +64,9 @@ export class WriterHost {
    */
   #handleInline(command: WriterCommand, reason: string): void {
     if (command.type === "view" || (command.type === "defragment" && !isUpgraded())) {
-      const message = `cannot start the database's thread: ${reason}; check the limits on files and threads, and try again`;
-      this.#inline.refuse(command, this.#inline.failure ?? { code: "thread_failed", message });
+      const problem = `cannot start the database's thread: ${reason}`;
+      const advice = "check the limits on files and threads, and try again";
+      this.#inline.refuse(command, this.#inline.failure ?? { code: "thread_failed", problem, advice });
     } else this.#inline.handle(command);
   }
 

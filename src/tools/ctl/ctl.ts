@@ -50,7 +50,7 @@ export async function runCtl(
     if (unknown === undefined) return help(name, entry);
     refuseRemoved(`${name} ${unknown}`);
     const near = suggestion("", unknown, Object.keys(entry.commands));
-    const hint = `${near.slice(2)} Run '${name} --help' for usage.`.trim();
+    const hint = `${near ?? ""} Run '${name} --help' for usage.`.trim();
     return fail(ExitCode.error, `unknown command ${quoted(unknown)} for ${quoted(name)}`, hint);
   }
   const command = await entry.load();

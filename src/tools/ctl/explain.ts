@@ -1,13 +1,13 @@
 /** Suggests a fix for a failed call. */
 
 import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { DISCOVERY_ONLY } from "#wire/discovery/service-marks.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Session } from "./session.ts";
 
 const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
 /** The failures that a server other than a member can cause. */
-const WRONG_SERVER =
-  /code = Unimplemented |unexpected HTTP status|this is a discovery service|^Unable to fetch the alarm/;
+const WRONG_SERVER = /code = Unimplemented |unexpected HTTP status|^Unable to fetch the alarm/;
 
 /** A timeout looks the same for a slow disk, a partition and lost members, so this names only checks. */
 const NO_MAJORITY =
@@ -56,7 +56,7 @@ export async function hintFor(
   for (const [name, hint] of Object.entries(HINTS))
     if (RPC_ERRORS[name as keyof typeof RPC_ERRORS].message === text) return hint;
   const otherwise = NO_ANSWER.test(text) ? NO_MAJORITY : undefined;
-  if (otherwise === undefined && !WRONG_SERVER.test(text)) return undefined;
+  if (otherwise === undefined && !WRONG_SERVER.test(text) && !text.includes(DISCOVERY_ONLY)) return undefined;
   const { diagnose } = await import("./connection/diagnose.ts");
   const { endpoints: all, isSecure, tls } = await session.clientOptions();
   const hints = (endpoints ?? all).map(

@@ -1,6 +1,8 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
 import { isSame } from "#agent/membership/verify-member.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
@@ -10,11 +12,14 @@ import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentRoutes } from "./ask/agents.ts";
 import type { DiskFacts } from "./ask/disk.ts";
 import { askDns } from "./ask/dns.ts";
 import { askHealth } from "./ask/health.ts";
 import { askPeer, type PeerAddress, type PeerFacts } from "./ask/peers.ts";
 import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
+import type { FindingCode } from "./finding-code.ts";
 import { type AdvertisedMember, hostOf, listedMembers } from "./hosts.ts";
 import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
 import { judgeHealth } from "./judge/health.ts";
@@ -33,10 +38,12 @@ export interface DiagnoseOptions {
   readonly nameServers?: readonly HostPort[];
   /** Doctor's own `--secret-file` or variable, for a signed token that is named without its secret. */
   readonly secret?: string | undefined;
+  /** Opens the way to a cluster's agents. @param dataDir That of the examined member, or empty. */
+  readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentRoutes>;
 }
 
 /** The codes under which a finding about a member's peer URL recurs for its client URL. */
-const CLIENT_URL_CODES: Readonly<Record<string, string>> = {
+const CLIENT_URL_CODES: Partial<Record<FindingCode, FindingCode>> = {
   peer_refused: "member_down",
   peer_silent: "member_down",
   peer_mute: "endpoint_mute",
@@ -53,6 +60,8 @@ export interface Founders {
   readonly startsLate?: boolean;
   /** The cluster as its complete token describes it. */
   readonly listing?: Listing | undefined;
+  /** The messages of a signed token, which name the agents. */
+  readonly signed?: VerifiedState;
 }
 
 /** Judges a token, and returns the peers to ask next. @param what The token as the report names it. */
@@ -90,6 +99,7 @@ export function diagnoseToken(
     isIncomplete: report === undefined && registrations.length !== descriptor?.size,
     startsLate: true,
     listing: report,
+    signed: facts.state,
   };
 }
 
@@ -126,7 +136,7 @@ interface Context {
 export async function diagnosePeers(
   { peers: known, isIncomplete, startsLate = false, listing }: Founders,
   context: Context,
-  { timeoutMs }: DiagnoseOptions,
+  { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
 ): Promise<readonly ReportSection[]> {
   if (known.length === 0) return [];
   const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
@@ -199,7 +209,7 @@ export async function diagnosePeers(
     isAutoTls: config?.clientTls.autoTls === true,
   });
   // Problems that the peers section has reported are not repeated.
-  const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code] ?? ""));
+  const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code]));
   const findings = health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed");
   return [section, { ...health, findings }];
 }
@@ -237,7 +247,7 @@ function judgeIdentity(
   if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
   const advertised = config.advertisePeerUrls.join(",");
   // With a join URL, the member updates its URL when it starts.
-  if (config.hasJoinUrl && isStopped) return [];
+  if (looksLikeJoinUrl(config.discovery) && isStopped) return [];
   return [
     error(
       "peer_url_changed",

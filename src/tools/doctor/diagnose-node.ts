@@ -1,11 +1,17 @@
 /** Examines one member in the order of its start, so that a cause is reported before its effects. */
+
+import { existsSync } from "node:fs";
+import { getSocketPath } from "#agent/api/local-socket.ts";
 import { tokenIn } from "#client/http/token-url.ts";
+import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import { askAgents } from "./ask/agents.ts";
 import { askDisk, type DiskFacts } from "./ask/disk.ts";
 import { askTokenV3 } from "./ask/token.ts";
 import { askTokenAsMember } from "./ask/token-as-member.ts";
@@ -20,6 +26,7 @@ import {
 import { type Launch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
 import { isLoopback, listedMembers } from "./hosts.ts";
+import { addAgentSection } from "./judge/agents.ts";
 import { judgeDisk } from "./judge/disk.ts";
 import { judgeFlags } from "./judge/flags.ts";
 import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge/founders.ts";
@@ -40,7 +47,7 @@ const RUN_THERE =
 
 /** @param earlier The members that the same report has already examined. */
 export async function diagnoseNode(
-  { launch, config: given, findings }: InspectedSettings,
+  { launch, config: given, join, findings }: InspectedSettings,
   earlier: readonly NodeConfig[],
   options: DiagnoseOptions,
 ): Promise<readonly ReportSection[]> {
@@ -54,7 +61,7 @@ export async function diagnoseNode(
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
   const isRegistered = isVisible && hasRegistered(config);
   // A former proxy that may replace a member decides again at each start.
-  const staysProxy = disk?.kind === "proxy" && !config.hasJoinUrl;
+  const staysProxy = disk?.kind === "proxy" && !join?.hasJoinUrl;
   const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;
 
@@ -67,7 +74,9 @@ export async function diagnoseNode(
       ? undefined
       : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
   const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
-  const secret = tryMemberSecret(given, launch);
+  const { key, findings: secret } = join?.hasJoinUrl
+    ? tryMemberSecret(join.settings.token, launch)
+    : { findings: [] };
   const settings = [
     ...findings,
     // A member with data starts without its secret, but cannot report.
@@ -90,28 +99,37 @@ export async function diagnoseNode(
   const { peer: tls, client: clientTls } = files.tls;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
   const isJoining =
-    config.hasJoinUrl &&
+    join?.hasJoinUrl === true &&
     secret.length === 0 &&
     self !== undefined &&
     !hasLog &&
     !isUnknown &&
     !found.isIncomplete;
-  return [
+  const sections = [
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
-    ...(isJoining && site.network === "local" ? [await tryJoiner(config, launch, listen.isStopped)] : []),
+    ...(isJoining && site.network === "local" ? [await tryJoiner(join, config, launch)] : []),
     ...(site.network === "local"
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
+  if (key === undefined || site.network !== "local" || isUnknown) return sections;
+  // A frozen member does not run, but its agent does.
+  if (listen.isStopped && !existsSync(getSocketPath(config.dataDir))) return sections;
+  return addAgentSection(
+    sections,
+    await askAgents(() => options.openAgents(key, config.dataDir), found.signed),
+  );
 }
 
 function hasRegistered(config: NodeConfig): boolean {
   const token = tokenIn(config.discovery);
   if (!SIGNED_TOKEN.test(token)) return registrationOf(config).exists();
-  return nonceMark(config.dataDir, token, memberId(config.advertisePeerUrls, token)).read() !== undefined;
+  return (
+    nonceMark(dataPaths(config).member, token, memberId(config.advertisePeerUrls, token)).read() !== undefined
+  );
 }
 
 function diagnoseDisk(
@@ -233,7 +251,8 @@ async function diagnoseFounders(
   }
   const { section } = found;
   // A signed token matters for as long as its cluster lives.
-  if (config.hasJoinUrl) return data === undefined ? found : { ...found, isIncomplete: false };
+  if (looksLikeJoinUrl(config.discovery))
+    return data === undefined ? found : { ...found, isIncomplete: false };
   if (
     data === undefined ||
     section === undefined ||

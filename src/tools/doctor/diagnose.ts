@@ -6,6 +6,7 @@ import { useNameServers } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import { askAgents } from "./ask/agents.ts";
 import { askDisk } from "./ask/disk.ts";
 import { askHealth } from "./ask/health.ts";
 import { askToken } from "./ask/token.ts";
@@ -24,6 +25,7 @@ import {
   leadsToService,
 } from "./diagnose-service.ts";
 import { likeliestFirst, type ReportSection } from "./finding.ts";
+import { addAgentSection } from "./judge/agents.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
 import { judgeHealth } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
@@ -43,9 +45,10 @@ export async function diagnose(
   const tls = openTlsFiles(options.tls);
   const probe = new ServerProbe(tls, options.timeoutMs);
   const sections: ReportSection[] = [];
-  const follow = async (found: Founders & { readonly section: ReportSection }): Promise<void> => {
-    sections.push(found.section, ...(await diagnosePeers(found, { tls }, options)));
-  };
+  const follow = async (found: Founders & { readonly section: ReportSection }): Promise<ReportSection[]> => [
+    found.section,
+    ...(await diagnosePeers(found, { tls }, options)),
+  ];
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
     const own = node.config?.nameServers ?? [];
@@ -76,11 +79,14 @@ export async function diagnose(
       usedDataDirs,
     });
     const hasSecret = text !== url || (options.secret !== undefined && SIGNED_TOKEN.test(tokenIn(url)));
-    const findings = [...(hasSecret ? trySecret(text, () => options.secret) : []), ...found.section.findings];
-    await follow({ ...found, section: { ...found.section, findings } });
+    const { key, findings: secret } = hasSecret ? trySecret(text, () => options.secret) : { findings: [] };
+    const section = { ...found.section, findings: [...secret, ...found.section.findings] };
+    const outside = await follow({ ...found, section });
+    const agents = key && (await askAgents(() => options.openAgents(key, ""), found.signed));
+    sections.push(...(agents === undefined ? outside : addAgentSection(outside, agents)));
   }
   for (const domain of subject.domains)
-    await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options));
+    sections.push(...(await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options))));
   if (service !== undefined) sections.push(...(await diagnoseLocalService(service, probe)));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, probe);

@@ -1,9 +1,12 @@
 /** The findings and sections of a `quorate doctor` report. Pure. */
+
+import type { Problem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import type { FindingCode } from "./finding-code.ts";
 
 export interface Finding {
   /** A stable identifier for scripts, such as `token_incomplete`. */
-  readonly code: string;
+  readonly code: FindingCode;
   /** `warning`: it works, but is unwise. `unchecked`: a check could not be made. */
   readonly severity: "error" | "warning" | "unchecked";
   /** The problem, as a sentence without its period. */
@@ -13,26 +16,35 @@ export interface Finding {
 }
 
 export interface ReportSection {
-  readonly name: "service" | "flags" | "listen" | "token" | "dns" | "join" | "peers" | "health" | "disk";
+  readonly name:
+    | "service"
+    | "flags"
+    | "listen"
+    | "token"
+    | "dns"
+    | "join"
+    | "peers"
+    | "health"
+    | "agents"
+    | "disk";
   /** A summary of the observed state, which the user can compare with the intended one. */
   readonly seen: string;
   readonly findings: readonly Finding[];
 }
 
-type CreateFinding = (code: string, what: string, fix: string) => Finding;
+type CreateFinding = (code: FindingCode, what: string, fix: string) => Finding;
 
 export const error: CreateFinding = (code, what, fix) => ({ code, severity: "error", what, fix });
 export const warning: CreateFinding = (code, what, fix) => ({ code, severity: "warning", what, fix });
 export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: "unchecked", what, fix });
 
-/** Splits one of quorate's own messages, which has its advice after the last semicolon. */
-export function errorFrom(code: string, message: string): Finding {
-  const [, what = message, fix = "see `quorate docs reference/errors`"] = /^(.*); (.*)$/s.exec(message) ?? [];
-  return error(code, what, fix);
+/** Reports one of quorate's own errors. */
+export function errorFrom(code: FindingCode, { problem, advice }: Problem): Finding {
+  return error(code, problem, advice ?? "see `quorate docs reference/errors`");
 }
 
 /** These errors usually follow from another one. */
-const EFFECTS: ReadonlySet<string> = new Set([
+const EFFECTS: ReadonlySet<FindingCode> = new Set([
   "token_incomplete",
   "token_unreported",
   "cluster_degraded",

@@ -13,7 +13,7 @@ export function warningsTo(warn: (message: string, fields: LogFields) => void): 
   return logger;
 }
 
-export function nodeWarning(message: string, fields: LogFields): Finding {
+export function nodeWarning(message: string, { code: _code, ...fields }: LogFields): Finding {
   const details = Object.values(fields).map(String).join(", ");
   return warning(
     "node_warning",

@@ -1,6 +1,8 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
-import { joiningConfig } from "#agent/member/join-flags.ts";
+import { EtcdCommand, WRAPPED_FLAGS } from "#agent/member/etcd-command.ts";
+import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
+import { USE_JOIN } from "#etcd/config/agent-only.ts";
 import { findDefaultHost } from "#etcd/config/default-host.ts";
 import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#etcd/config/etcd-dialect.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
@@ -9,6 +11,7 @@ import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
+import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { withoutUnknown } from "./files/unknown-value.ts";
@@ -23,6 +26,8 @@ export interface InspectedSettings {
   readonly launch: Launch;
   /** Undefined if the parser rejects the settings, or if some of them are unknown. */
   readonly config: NodeConfig | undefined;
+  /** The `quorate join` that wraps the member, if there is one. */
+  readonly join?: JoinCommand | undefined;
   readonly findings: readonly Finding[];
 }
 
@@ -53,45 +58,57 @@ export function readNode(given: Launch): InspectedSettings {
     if (reasons.length > 0) {
       // An unknown value can make any combination right, so only each name and value by itself is checked.
       findings.push(notVisible(reasons.join("; ")));
-      const flags = readEtcdFlags(NODE_FLAGS, launch.argv);
-      const notes = flags === "help" ? [] : withEtcdVariables(NODE_FLAGS, flags, environment).notes;
+      const table = launch.joinArgv === undefined ? NODE_FLAGS : WRAPPED_FLAGS;
+      const flags = readEtcdFlags(table, launch.argv);
+      const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment).notes;
       for (const { level, msg, fields } of notes) logger[level](msg, fields);
       return { launch, config: undefined, findings };
     }
     const wrapper = readWrapper(launch);
-    const variables = wrapper?.discovery ? withDiscovery(launch, wrapper.discovery) : environment;
-    // The wrapper has read its own variables, so the member does not ignore them.
-    const isUnread = ([name]: [string, unknown]): boolean =>
-      wrapper === undefined || !name.startsWith("QUORATE_");
+    const join =
+      wrapper &&
+      readJoinCommand(wrapper, new EtcdCommand(launch, wrapper.values.discovery, readFile), environment);
+    const own = join?.etcd.memberSettings ?? { ...launch, file: undefined };
     const read = readNodeConfig(
-      launch.argv,
-      Object.fromEntries(Object.entries(variables).filter(isUnread)),
+      own.argv,
+      own.environment,
       logger,
       defaultHost,
-      readFile,
+      (path) => own.file ?? readFile(path),
     );
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
-    const config =
-      wrapper === undefined ? read.config : joiningConfig(wrapper, read.config, launch.environment);
+    const config = join === undefined ? read.config : withWrapper(read.config, join);
     findings.push(...judgeEmptyDiscovery(launch, config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";
     if (launch.program !== "quorate")
       findings.push(...judgeRelease(launch, discovery, () => findRelease(launch)));
-    return { launch, config, findings };
+    return { launch, config, join, findings };
   } catch (failure) {
-    const { code, message } = expectedFailure(failure);
-    findings.push(code === "file_not_understood" ? notVisible(message) : refusedFlags(message));
+    const { code, message, problem } = expectedFailure(failure);
+    if (code === "needs_agent") findings.push(needsAgent(launch, problem));
+    else findings.push(code === "file_not_understood" ? notVisible(message) : refusedFlags(message));
     return { launch, config: undefined, findings };
   }
 }
 
-/** Lets the parser see a conflict with other bootstrap settings. It would reject the variable next to its flag. */
-function withDiscovery({ argv, environment }: Launch, discovery: string): Launch["environment"] {
-  return argv.some((word) => /^--?discovery(?:=|$)/.test(word))
-    ? environment
-    : { ...environment, ETCD_DISCOVERY: discovery };
+/** Adds the settings that `quorate join` applies in the member's place. */
+function withWrapper(config: NodeConfig, join: JoinCommand): NodeConfig {
+  const { discovery, discoveryTls, nameServers } = join.config;
+  return {
+    ...config,
+    discovery,
+    discoveryTls,
+    nameServers,
+    discoveryFallback: join.fallsBackToProxy ? "proxy" : "exit",
+  };
+}
+
+function needsAgent({ program }: Launch, problem: string): Finding {
+  const fix =
+    program === "quorate" ? USE_JOIN : 'start it as `quorate join --discovery "$JOIN_URL" -- etcd …`';
+  return error("token_needs_join", problem, fix);
 }
 
 function notVisible(reason: string): Finding {
@@ -106,6 +123,7 @@ function refusedFlags(message: string): Finding {
   return error(
     "flags_refused",
     `the member cannot start with these settings: ${message}`,
+    // This is the error of Go's `url.Parse`.
     /: parse "/.test(message)
       ? "write each URL with its scheme, address and port: http://10.0.1.10:2380"
       : "correct that setting; `quorate node --help` lists all flags",
@@ -113,7 +131,7 @@ function refusedFlags(message: string): Finding {
 }
 
 function judgeWarning(launch: Launch, message: string, fields: LogFields): readonly Finding[] {
-  const { hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
+  const { code, hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
   if (typeof hint === "string") {
     // The value is left out, because it may be a password.
     const [name = ""] = String(variable ?? key).split("=");
@@ -138,9 +156,9 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
     ];
   }
   // Whether a former name is a problem depends on the release; see `judgeRelease`.
-  if (message.includes("is deprecated since etcd 3.6")) return [];
+  if (code === FLAG_WARNINGS.renamed) return [];
   // Such a flag does have an effect in etcd.
-  return launch.program !== "quorate" && message.includes("has no effect")
+  return launch.program !== "quorate" && code === FLAG_WARNINGS.noEffect
     ? []
     : [nodeWarning(message, fields)];
 }

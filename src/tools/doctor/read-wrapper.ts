@@ -1,22 +1,23 @@
 /** Reads the flags of the `quorate join` that wraps a member. */
 import { existsSync } from "node:fs";
-import { JOIN_FLAGS, type JoinValues } from "#agent/member/join-flags.ts";
+import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
-import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import type { Launch } from "./files/launch.ts";
 
 /** @returns undefined if the member is started directly. @throws UsageError */
-export function readWrapper({ joinArgv, environment }: Launch): JoinValues | undefined {
+export function readWrapper({ joinArgv, environment }: Launch): ParsedFlags<typeof JOIN_FLAGS> | undefined {
   if (joinArgv === undefined) return undefined;
-  const { values, afterDashes = [], rest, help } = parseFlags(JOIN_FLAGS, joinArgv, environment);
+  const flags = parseFlags(JOIN_FLAGS, joinArgv, environment);
+  const { values, afterDashes = [], rest, help } = flags;
   if (help || values.dryRun)
     throw new UsageError("with --help or --dry-run, `quorate join` does not start etcd");
   if (afterDashes.length === 0)
     throw new UsageError("`quorate join` must end with `-- etcd` and etcd's flags");
   refuseArguments(rest.slice(0, -afterDashes.length));
-  return values;
+  return flags;
 }
 
 /** Returns the files for the discovery URL that are visible on this machine. */

@@ -57,8 +57,8 @@ export function readSubject(
       else if (/^[\w-]+(?:\.[\w-]+)+\.?$/.test(part)) subject.domains.push(part);
       else {
         throw new UsageError(
-          `${JSON.stringify(hideSecrets(part))} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file; ` +
-            "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
+          `${JSON.stringify(hideSecrets(part))} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file`,
+          { advice: "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`" },
         );
       }
     }

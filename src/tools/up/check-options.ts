@@ -35,8 +35,8 @@ export function checkOptions<T extends object>(
   for (const [name, value] of given) {
     const rule = known.get(name);
     if (rule === undefined) {
-      const hint = suggestion("", name, known.keys()) || `; it takes ${[...known.keys()].join(", ")}`;
-      throw new UsageError(`${caller} has no option ${name}${hint}`);
+      const advice = suggestion("", name, known.keys()) ?? `it takes ${[...known.keys()].join(", ")}`;
+      throw new UsageError(`${caller} has no option ${name}`, { advice });
     }
     if (!rule[1](value))
       throw new UsageError(`${caller}: ${name} must be ${rule[0]}, but is ${inspect(value)}`);

@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { MSG } from "#lib/log/log-messages.ts";
 import { exitReason } from "./exit-reason.ts";
 import type { ProcessState } from "./process-state.ts";
 import { sendSignal } from "./reaper.ts";
@@ -19,8 +20,14 @@ export interface ChildOptions {
 
 /** Only this much of the log's end is searched for the exit reason. */
 const TAIL_BYTES = 64 * 1024;
-/** The service, members and proxies log such a line after they have bound their ports. The second form is etcd's proxy. */
-const READY_LINE = /ready to (?:serve|proxy) |listening (?:for|on) client requests/;
+/** The service, members and proxies log such a line after they have bound their ports. The last one is from the proxy of etcd 3.4. */
+const READY_LINES = [
+  MSG.serviceReady,
+  MSG.memberReady,
+  MSG.proxyReady,
+  MSG.proxyListening,
+  "listening for client requests",
+];
 /** These flags can hide that line. */
 const LOG_FLAG = /^--?log-(?:level|output|package-levels)/;
 
@@ -45,7 +52,7 @@ export class Child {
   /** Whether the process runs and has bound its ports. Until then, an answer on them may come from another program. */
   isListening(): boolean {
     if (this.#state.type !== "running") return false;
-    this.#ownsPorts ||= READY_LINE.test(this.#log(Infinity));
+    this.#ownsPorts ||= hasReadyLine(this.#log(Infinity));
     return this.#ownsPorts;
   }
 
@@ -118,4 +125,8 @@ export class Child {
     }
     return bytes.toString();
   }
+}
+
+function hasReadyLine(log: string): boolean {
+  return READY_LINES.some((line) => log.includes(line));
 }

@@ -22,16 +22,14 @@ const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
 /** @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long. */
 export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
-    throw new EnvironmentError(
-      "folder",
-      `the socket path ${path} is too long; choose a shorter --data-dir or TMPDIR`,
-    );
+    throw new EnvironmentError("folder", `the socket path ${path} is too long`, {
+      advice: "choose a shorter --data-dir or TMPDIR",
+    });
   }
   if (await accepts({ path })) {
-    throw new EnvironmentError(
-      "folder_in_use",
-      `another \`quorate up\` is running in ${dirname(path)}; stop it, or choose another --data-dir`,
-    );
+    throw new EnvironmentError("folder_in_use", `another \`quorate up\` is running in ${dirname(path)}`, {
+      advice: "stop it, or choose another --data-dir",
+    });
   }
 }
 
@@ -70,7 +68,7 @@ export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> 
     if (await accepts({ path: folder.socket })) running.push(folder);
   if (running.length <= 1) return running[0] ?? usual;
   const paths = running.map(({ path }) => path).join(", ");
-  throw new UsageError(`several clusters are running here; set --data-dir to one of ${paths}`);
+  throw new UsageError("several clusters are running here", { advice: `set --data-dir to one of ${paths}` });
 }
 
 /** @returns a description of the result. @throws RefusedError refused_order; EnvironmentError not_running. */
@@ -88,11 +86,10 @@ export async function sendControlRequest(path: string, action: ControlAction, na
     [response] = (await once(sent.end(), "response")) as [IncomingMessage];
     body = await text(response);
   } catch (cause) {
-    throw new EnvironmentError(
-      "not_running",
-      `no \`quorate up\` is running in ${dirname(path)}; set --data-dir to the directory of the running cluster`,
-      { cause },
-    );
+    throw new EnvironmentError("not_running", `no \`quorate up\` is running in ${dirname(path)}`, {
+      advice: "set --data-dir to the directory of the running cluster",
+      cause,
+    });
   }
   if (response.statusCode !== 200) throw new RefusedError("refused_order", body);
   return body;

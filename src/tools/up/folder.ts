@@ -90,7 +90,8 @@ export class ClusterFolder {
     throw new EnvironmentError(
       "folder",
       `${this.path} contains files that \`quorate up\` did not create ` +
-        `(${others.slice(0, 3).join(", ")}); choose another data directory`,
+        `(${others.slice(0, 3).join(", ")})`,
+      { advice: "choose another data directory" },
     );
   }
 
@@ -108,8 +109,10 @@ export class ClusterFolder {
       return action();
     } catch (error) {
       const advice = this.#isTemporary ? "check TMPDIR" : "choose another data directory";
-      const message = `cannot ${verb} the directory ${this.path}: ${messageOf(error)}; ${advice}`;
-      throw new EnvironmentError("folder", message, { cause: error });
+      throw new EnvironmentError("folder", `cannot ${verb} the directory ${this.path}: ${messageOf(error)}`, {
+        advice,
+        cause: error,
+      });
     }
   }
 }

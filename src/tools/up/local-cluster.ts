@@ -162,7 +162,8 @@ export class LocalCluster {
       throw new RefusedError(
         "no_leader",
         `the cluster has no leader: ${running.length} of ${plural(this.#plan.size, "member")} running, ` +
-          `quorum is ${this.#quorum}; start or resume a member`,
+          `quorum is ${this.#quorum}`,
+        { advice: "start or resume a member" },
       );
     });
   }
@@ -175,10 +176,9 @@ export class LocalCluster {
     const child = supervisor.children.get(name);
     if (child === undefined) {
       const names = ["leader", ...supervisor.children.keys()].join(", ");
-      throw new RefusedError(
-        "no_such_member",
-        `unknown name ${JSON.stringify(name)}; expected one of ${names}`,
-      );
+      throw new RefusedError("no_such_member", `unknown name ${JSON.stringify(name)}`, {
+        advice: `expected one of ${names}`,
+      });
     }
     const { type } = child.state;
     if (!NEEDED_STATES[action].includes(type))

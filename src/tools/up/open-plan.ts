@@ -49,8 +49,8 @@ export async function openPlan(
     );
     throw new RefusedError(
       "other_cluster",
-      `the cluster in ${folder.path} was created with ${setting}=${existing[name]}; to use ` +
-        `${setting}=${options[name]}, ${elsewhere}, or delete that directory`,
+      `the cluster in ${folder.path} was created with ${setting}=${existing[name]}`,
+      { advice: `to use ${setting}=${options[name]}, ${elsewhere}, or delete that directory` },
     );
   }
   await ports.take("http", plan.servicePort, SERVICE);

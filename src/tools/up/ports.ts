@@ -40,7 +40,9 @@ export class PortClaims {
       if ((await this.#claim(use, port)) === undefined) return port;
     }
     const range = `${FIRST_FREE_PORT} to ${FIRST_FREE_PORT + 2 * FREE_PAIRS - 1}`;
-    throw new EnvironmentError("port_taken", `no port from ${range} is free on ${HOST}; stop some clusters`);
+    throw new EnvironmentError("port_taken", `no port from ${range} is free on ${HOST}`, {
+      advice: "stop some clusters",
+    });
   }
 
   /** Claims exactly the pair that starts at `port`. @throws EnvironmentError port_taken */
@@ -52,9 +54,14 @@ export class PortClaims {
     throw new EnvironmentError(
       "port_taken",
       taken > LAST_PORT
-        ? `${neededFor} needs port ${taken}, but the highest port is ${LAST_PORT}; choose a lower --port`
-        : `port ${taken}, needed for ${neededFor}, is in use; find the process with \`ss -ltunp 'sport = ` +
-            `:${taken}'\` and stop it, or choose another ${other}`,
+        ? `${neededFor} needs port ${taken}, but the highest port is ${LAST_PORT}`
+        : `port ${taken}, needed for ${neededFor}, is in use`,
+      {
+        advice:
+          taken > LAST_PORT
+            ? "choose a lower --port"
+            : `find the process with \`ss -ltunp 'sport = :${taken}'\` and stop it, or choose another ${other}`,
+      },
     );
   }
 

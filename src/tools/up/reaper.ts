@@ -48,9 +48,9 @@ export class Reaper {
     });
     this.#exited = new Promise((resolve) => void this.#shell.on("error", resolve).on("exit", resolve));
     if (this.#shell.pid === undefined) {
-      const message =
-        "cannot start /bin/sh; use Linux or macOS, and check the limits on processes and open files";
-      throw new EnvironmentError("program_missing", message);
+      throw new EnvironmentError("program_missing", "cannot start /bin/sh", {
+        advice: "use Linux or macOS, and check the limits on processes and open files",
+      });
     }
     this.#shell.unref();
     this.#pipe = (this.#shell.stdin as Socket).on("error", () => {}).unref();

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { codeOf, EnvironmentError, formatProblem, messageOf, type Problem, toProblem } from "#lib/errors.ts";
 import { settingName } from "#lib/flags/setting-name.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { discoveryAuthorities } from "../pki/secure-context.ts";
@@ -67,10 +67,20 @@ export class UnreachableError extends EnvironmentError {
   /** The time limit was reached. The connection itself may have been healthy. */
   readonly timedOut: boolean;
 
-  constructor(url: URL, reason: string, timedOut: boolean, options?: ErrorOptions) {
-    super("unreachable", `cannot reach ${url.origin}: ${reason}`, options);
-    this.reason = reason;
+  constructor(url: URL, { problem, advice }: Problem, timedOut: boolean, options?: ErrorOptions) {
+    super("unreachable", `cannot reach ${url.origin}: ${problem}`, { ...options, advice });
+    this.reason = formatProblem({ problem, advice });
     this.timedOut = timedOut;
+  }
+}
+
+/** A request to a member has failed. `reason` is the message without the URL. */
+export class PeerUnreachableError extends EnvironmentError {
+  readonly reason: string;
+
+  constructor(url: string, reason: string, options?: ErrorOptions) {
+    super("peer_unreachable", `cannot request ${url}: ${reason}`, options);
+    this.reason = reason;
   }
 }
 
@@ -93,7 +103,7 @@ export async function requestMember(
   const { tls, dialTimeoutMs, allowance, pool, signal } = options;
   const timeoutMs = allowance?.extend(options.timeoutMs) ?? options.timeoutMs;
   const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
-    new EnvironmentError("peer_unreachable", `cannot request ${url}${path}: ${reason}`, { cause });
+    new PeerUnreachableError(url + path, reason, { cause });
   const target = dialTarget(url);
   if (target === undefined) throw unreachable("expected a peer URL such as http://10.0.1.10:2380");
   if (signal?.aborted === true) throw unreachable(CANCELED);
@@ -178,10 +188,10 @@ export class HttpClient {
     } catch (cause) {
       signal?.throwIfAborted();
       const timedOut = timeout.signal.aborted;
-      let reason = timedOut ? String(timeout.signal.reason) : explain(cause);
+      let reason = timedOut ? { problem: String(timeout.signal.reason) } : explain(cause);
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
-        reason += maybeCertificate();
+        reason = maybeCertificate();
       throw new UnreachableError(url, reason, timedOut, { cause });
     } finally {
       timer?.clear();
@@ -261,40 +271,47 @@ function readPem(file: string): Buffer | undefined {
   }
 }
 
-const CLOSED = "the connection closed before the response was complete";
+const CLOSED: Problem = { problem: "the connection closed before the response was complete" };
 const CANCELED = "the request was canceled";
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
-const maybeCertificate = (): string =>
-  `; it may require a client certificate (${settingName("--discovery-cert, --discovery-key", "tls.certFile, tls.keyFile")})`;
+const maybeCertificate = (): Problem => ({
+  ...CLOSED,
+  advice: `it may require a client certificate (${settingName("--discovery-cert, --discovery-key", "tls.certFile, tls.keyFile")})`,
+});
 const withCaFile = (): string => `CA certificate with ${settingName("--discovery-cacert", "tls.caFile")}`;
-const unknownAuthority = (): string =>
-  `its certificate is signed by an unknown authority; pass the ${withCaFile()}`;
+const unknownAuthority = (): Problem => ({
+  problem: "its certificate is signed by an unknown authority",
+  advice: `pass the ${withCaFile()}`,
+});
 
-const reasons = (): Readonly<Record<string, string>> => ({
-  ECONNREFUSED: "connection refused; is the service running there?",
-  ECONNRESET: "the connection was reset",
-  EPIPE: "the connection was closed",
-  EHOSTUNREACH: "no route to the host",
-  ENETUNREACH: "the network is unreachable",
-  ETIMEDOUT: "the connection timed out",
-  ENOTFOUND: "no such host",
-  EAI_AGAIN: "the name server does not answer",
-  DEPTH_ZERO_SELF_SIGNED_CERT: `its certificate is self-signed; pass its ${withCaFile()}`,
+const reasons = (): Readonly<Record<string, Problem>> => ({
+  ECONNREFUSED: { problem: "connection refused", advice: "is the service running there?" },
+  ECONNRESET: { problem: "the connection was reset" },
+  EPIPE: { problem: "the connection was closed" },
+  EHOSTUNREACH: { problem: "no route to the host" },
+  ENETUNREACH: { problem: "the network is unreachable" },
+  ETIMEDOUT: { problem: "the connection timed out" },
+  ENOTFOUND: { problem: "no such host" },
+  EAI_AGAIN: { problem: "the name server does not answer" },
+  DEPTH_ZERO_SELF_SIGNED_CERT: {
+    problem: "its certificate is self-signed",
+    advice: `pass its ${withCaFile()}`,
+  },
   SELF_SIGNED_CERT_IN_CHAIN: unknownAuthority(),
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: unknownAuthority(),
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unknownAuthority(),
-  CERT_HAS_EXPIRED: "its certificate has expired",
-  ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another name",
-  ERR_SSL_WRONG_VERSION_NUMBER: "it does not use TLS on that port; try http://",
-  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${maybeCertificate()}`,
+  CERT_HAS_EXPIRED: { problem: "its certificate has expired" },
+  ERR_TLS_CERT_ALTNAME_INVALID: { problem: "its certificate is for another name" },
+  ERR_SSL_WRONG_VERSION_NUMBER: { problem: "it does not use TLS on that port", advice: "try http://" },
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: maybeCertificate(),
 });
 
-function explain(error: unknown): string {
+function explain(error: unknown): Problem {
   // A name with several addresses fails once for each.
   const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
   const code = found instanceof Error && "code" in found ? found.code : undefined;
-  if (typeof code !== "string") return messageOf(found);
+  if (typeof code !== "string") return toProblem(found);
   // Node also uses this code, without a system call, for a connection that closed early.
   if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
-  return reasons()[code] ?? messageOf(found);
+  return reasons()[code] ?? toProblem(found);
 }

@@ -1,5 +1,7 @@
 /** Resolves the hosts of members with retries, because a DNS name may appear shortly after its node starts. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { lookupFailure, type NameResolver } from "#lib/resolver.ts";
 
@@ -32,7 +34,7 @@ export class RetryingResolver {
     for (;;) {
       try {
         const found = await this.#resolver.addresses(host);
-        this.#logger.info("resolved URL Host", { host, "resolved-addr": found });
+        this.#logger.info(MSG.hostResolved, { host, "resolved-addr": found });
         return found;
       } catch (error) {
         const why = lookupFailure(host, error);

@@ -18,6 +18,8 @@ export interface TokenSummary
   readonly reported_at?: string | undefined;
   /** Why the cluster does not form or is not healthy, as far as the service knows. */
   readonly problem?: string | undefined;
+  /** What to do about the problem, if the service knows. */
+  readonly advice?: string | undefined;
 }
 
 export interface TokenList {

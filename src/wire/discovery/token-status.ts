@@ -32,6 +32,17 @@ export interface StatusRefusal {
   readonly reason: string;
 }
 
+/** A machine that waits or is in trouble, in its own words. */
+export interface StatusAnnouncement {
+  readonly name: string;
+  readonly peer_urls: readonly string[];
+  readonly agent_port?: number | undefined;
+  /** Such as `waiting`, `no-quorum` or `split`. */
+  readonly kind: string;
+  readonly reason: string;
+  readonly time: string;
+}
+
 /** The service's own account, without signatures. Machines read `?signed` instead. */
 export interface StatusSigned {
   /** The end of the founding window. RFC 3339. Absent if the token was created for a running cluster. */
@@ -84,4 +95,6 @@ export interface TokenStatus {
   readonly last_backup_at?: string | undefined;
   /** Absent for an open token. */
   readonly signed?: StatusSigned | undefined;
+  /** Absent for an open token. */
+  readonly announcements?: readonly StatusAnnouncement[] | undefined;
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { dialTarget } from "../client/dial-target.ts";
 import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { requestMember } from "../client/http-client.ts";
-import { type EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
+import { type EtcdError, toEtcdError } from "./etcd-error.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import type { MemberConnection } from "./member-connection.ts";
 
@@ -79,8 +79,7 @@ export class EtcdClient {
         failure = toEtcdError(error, false);
         if (failure.outcome !== "unavailable") throw failure;
       }
-      if (failover.isClosed || performance.now() + RETRY_MS >= deadline)
-        throw failure ?? unavailable(failover.failure);
+      if (failover.isClosed || performance.now() + RETRY_MS >= deadline) throw failure ?? failover.failure;
       await sleep(RETRY_MS, undefined, { signal });
     }
   }

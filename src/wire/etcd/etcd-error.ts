@@ -1,4 +1,5 @@
 /** The failure of a call to an etcd cluster, and whether the call may have changed anything. */
+import { formatProblem } from "#lib/errors.ts";
 import { UnprocessedError } from "../client/grpc-client-stream.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 
@@ -72,5 +73,28 @@ export function unavailable(message: string): EtcdError {
   return new EtcdError("unavailable", { code: Code.unavailable, message });
 }
 
-/** Part of the error for a member with an unexpected cluster ID. Waiting does not fix that. */
-export const OTHER_CLUSTER_ADVICE = "correct the endpoints, or restart to use the new cluster";
+/** A member has an unexpected cluster ID. Waiting does not fix that. */
+export class OtherClusterError extends EtcdError {
+  constructor(found: bigint, expected: bigint) {
+    const problem = `the member belongs to cluster ${found.toString(16)}, not ${expected.toString(16)}`;
+    const advice = "correct the endpoints, or restart to use the new cluster";
+    super("unavailable", { code: Code.unavailable, message: formatProblem({ problem, advice }) });
+  }
+}
+
+/** No endpoint can serve calls. */
+export class NoMemberError extends EtcdError {
+  /** By endpoint. */
+  readonly failures: ReadonlyMap<string, EtcdError>;
+
+  constructor(failures: ReadonlyMap<string, EtcdError>) {
+    const parts = [...failures].map(([endpoint, { message }]) => `${endpoint}: ${message}`);
+    super("unavailable", { code: Code.unavailable, message: parts.join("; ") });
+    this.failures = failures;
+  }
+}
+
+/** Returns the failure of each endpoint that the error is about. */
+export function listFailures(error: EtcdError): readonly EtcdError[] {
+  return error instanceof NoMemberError ? [...error.failures.values()] : [error];
+}

@@ -9,7 +9,7 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { messageOf } from "#lib/errors.ts";
 import type { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
-import { OTHER_CLUSTER_ADVICE, toEtcdError, unavailable } from "./etcd-error.ts";
+import { type EtcdError, NoMemberError, OtherClusterError, toEtcdError, unavailable } from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 
 export interface FailoverOptions extends ConnectionOptions {
@@ -31,7 +31,7 @@ export class Failover {
   readonly #closing = new AbortController();
   /** The connections whose first probe is in progress, by endpoint. */
   readonly #candidates = new Map<string, MemberConnection>();
-  readonly #failures = new Map<string, string>();
+  readonly #failures = new Map<string, EtcdError>();
   /** The allowances of the endpoints whose last probe failed. */
   readonly #allowances = new Map<string, HandshakeAllowance>();
   #endpoints: readonly string[] = [];
@@ -58,10 +58,13 @@ export class Failover {
   }
 
   /** The reason why there is no current member. */
-  get failure(): string {
-    if (this.isClosed) return "the etcd client is closed";
-    const failures = this.#endpoints.map((url) => `${url}: ${this.#failures.get(url) ?? "no response"}`);
-    return failures.join("; ") || this.#lookupFailure;
+  get failure(): EtcdError {
+    if (this.isClosed) return unavailable("the etcd client is closed");
+    if (this.#endpoints.length === 0) return unavailable(this.#lookupFailure);
+    const silence = unavailable("no response");
+    return new NoMemberError(
+      new Map(this.#endpoints.map((url) => [url, this.#failures.get(url) ?? silence])),
+    );
   }
 
   close(): void {
@@ -105,7 +108,7 @@ export class Failover {
       if (member === this.#current) this.#use(member);
     } catch (error) {
       if (member !== this.#current) return;
-      this.#failures.set(member.endpoint, toEtcdError(error, true).message);
+      this.#failures.set(member.endpoint, toEtcdError(error, true));
       this.#use(undefined);
       this.#search();
     }
@@ -142,7 +145,7 @@ export class Failover {
     if (this.#candidates.get(endpoint) !== member) return;
     this.#candidates.delete(endpoint);
     if (failure === undefined) return this.#use(member);
-    this.#failures.set(endpoint, failure.message);
+    this.#failures.set(endpoint, failure);
     this.#allowances.set(endpoint, member.allowance);
     member.close();
   }
@@ -163,10 +166,7 @@ export class Failover {
 
   #observe({ clusterId, raftTerm }: ResponseHeader): void {
     this.#clusterId ??= clusterId;
-    if (clusterId !== this.#clusterId) {
-      const ids = `cluster ${clusterId.toString(16)}, not ${this.#clusterId.toString(16)}`;
-      throw unavailable(`the member belongs to ${ids}; ${OTHER_CLUSTER_ADVICE}`);
-    }
+    if (clusterId !== this.#clusterId) throw new OtherClusterError(clusterId, this.#clusterId);
     // A write that was forwarded to the old leader may be lost, and etcd would report that only after 7 s.
     if (raftTerm !== this.#term) this.#current?.abandonCalls();
     this.#term = raftTerm;

@@ -34,6 +34,13 @@ const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** Makes a member without a leader reject calls and end streams, instead of letting them wait. */
 const REQUIRE_LEADER = { hasleader: "true" };
 
+/** Another member has answered than the one that the connection was made for. */
+export class WrongMemberError extends EtcdError {
+  constructor(message: string) {
+    super("unavailable", { code: Code.unavailable, message });
+  }
+}
+
 export class MemberConnection {
   readonly endpoint: string;
   readonly identity: MemberIdentity | undefined;
@@ -130,7 +137,7 @@ export class MemberConnection {
     const [seen, meant] = [header, identity].map(
       ({ memberId, clusterId }) => `member ${formatId(memberId)} of cluster ${formatId(clusterId)}`,
     );
-    throw unavailable(
+    throw new WrongMemberError(
       `it answers as ${seen}, not as ${meant}; each member must advertise its own client URL`,
     );
   }

@@ -23,7 +23,8 @@ export function nameCheck({
 }: AllowedNames): ((certificate: X509Certificate) => void) | undefined {
   if (commonNames.length > 0 && hostnames.length > 0) {
     throw new UsageError(
-      `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${quoted(hostnames)}); give only one of the two flags`,
+      `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${quoted(hostnames)})`,
+      { advice: "give only one of the two flags" },
     );
   }
   if (commonNames.length === 0 && hostnames.length === 0) return undefined;

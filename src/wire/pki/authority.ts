@@ -68,10 +68,9 @@ export function createAuthority(folder: string, commonName: string, lifeMs: numb
 export function openAuthority(folder: string): Authority {
   const { caFile, keyFile, crlFile } = authorityFiles(folder);
   if (!existsSync(caFile)) {
-    throw new RefusedError(
-      "no_authority",
-      `no CA found in ${folder} (${caFile}); create one with \`quorate pki init\`, or set --dir`,
-    );
+    throw new RefusedError("no_authority", `no CA found in ${folder} (${caFile})`, {
+      advice: "create one with `quorate pki init`, or set --dir",
+    });
   }
   const certificates = readCertificates(caFile);
   const [certificate] = certificates;
@@ -85,7 +84,8 @@ export function openAuthority(folder: string): Authority {
   if (!certificate.ca) {
     throw new EnvironmentError(
       "certificate_unusable",
-      `${caFile} is not a CA certificate (subject ${oneLine(certificate.subject)}); set --dir to a CA's directory`,
+      `${caFile} is not a CA certificate (subject ${oneLine(certificate.subject)})`,
+      { advice: "set --dir to a CA's directory" },
     );
   }
   const chain = certificates.filter((each) => !isSelfSigned(each)).map(String);
@@ -116,14 +116,15 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
     throw new RefusedError(
       "not_ours",
       `cannot renew ${certFile}: it was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by ` +
-        `the CA in ${authority.caFile}; set --dir to the issuer's directory`,
+        `the CA in ${authority.caFile}`,
+      { advice: "set --dir to the issuer's directory" },
     );
   }
   if (isRevoked(authority, certificate)) {
     throw new RefusedError(
       "revoked",
-      `${certFile} was revoked (${authority.crlFile}) and cannot be renewed; remove it and its key, and ` +
-        "create a new certificate",
+      `${certFile} was revoked (${authority.crlFile}) and cannot be renewed`,
+      { advice: "remove it and its key, and create a new certificate" },
     );
   }
   const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
@@ -149,8 +150,9 @@ export function revoke(authority: Authority, certificates: readonly X509Certific
     throw new RefusedError(
       "not_ours",
       each.ca
-        ? `${oneLine(each.subject)} is a CA and cannot be revoked; remove it from ca.pem on every member`
-        : `${oneLine(each.subject)} was not signed by the CA in ${caFile}; set --dir to the issuer's directory`,
+        ? `${oneLine(each.subject)} is a CA and cannot be revoked`
+        : `${oneLine(each.subject)} was not signed by the CA in ${caFile}`,
+      { advice: each.ca ? "remove it from ca.pem on every member" : "set --dir to the issuer's directory" },
     );
   }
   const before = readLists(authority);
@@ -180,10 +182,9 @@ export function isRevoked(authority: Pick<Authority, "crlFile">, { serialNumber 
 /** Lists a folder's certificate files by name, the CA first. @throws RefusedError no_authority; EnvironmentError */
 export function certificateFiles(folder: string): readonly string[] {
   if (!existsSync(folder)) {
-    throw new RefusedError(
-      "no_authority",
-      `the directory ${folder} does not exist; create a CA with \`quorate pki init\`, or set --dir`,
-    );
+    throw new RefusedError("no_authority", `the directory ${folder} does not exist`, {
+      advice: "create a CA with `quorate pki init`, or set --dir",
+    });
   }
   let names: readonly string[];
   try {
@@ -224,11 +225,9 @@ function datesWithin(
   lifeMs: number,
 ): ValidityPeriod {
   if (validToDate <= now) {
-    throw new RefusedError(
-      "authority_expired",
-      `the CA in ${caFile} expired on ${dayOf(validToDate)}; run \`quorate pki renew ${caFile}\`, then ` +
-        "copy ca.pem to all members and clients",
-    );
+    throw new RefusedError("authority_expired", `the CA in ${caFile} expired on ${dayOf(validToDate)}`, {
+      advice: `run \`quorate pki renew ${caFile}\`, then copy ca.pem to all members and clients`,
+    });
   }
   const { notBefore, notAfter } = datesFrom(now, lifeMs);
   return { notBefore, notAfter: notAfter < validToDate ? notAfter : validToDate };

@@ -1,11 +1,13 @@
 /** Finds the reasons why a certificate is rejected now or will be soon, each with a remedy. */
+
 import type { X509Certificate } from "node:crypto";
 import { plural } from "#lib/plural.ts";
+import type { CertificateFaultCode } from "./certificate-fault-code.ts";
 import { matchesHost, namesOf } from "./host-name.ts";
 
 export interface CertificateFault {
   /** A stable identifier, such as `expired`. */
-  readonly code: string;
+  readonly code: CertificateFaultCode;
   /** Continues a sentence that begins with the certificate: "expired on 2026-01-31". */
   readonly what: string;
   readonly fix: string;

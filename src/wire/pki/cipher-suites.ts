@@ -54,9 +54,9 @@ export function opensslCiphers(names: readonly string[]): string | undefined {
       );
     }
     if (!supported.has(openssl.toLowerCase())) {
-      throw new UsageError(
-        `the TLS cipher suite "${name}" is too weak for this machine's TLS library; remove it from --cipher-suites`,
-      );
+      throw new UsageError(`the TLS cipher suite "${name}" is too weak for this machine's TLS library`, {
+        advice: "remove it from --cipher-suites",
+      });
     }
     return openssl;
   });

@@ -24,7 +24,7 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
 /** @throws RefusedError file_exists */
 export function refuseExisting(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
-  throw new RefusedError("file_exists", `${path} already exists; ${advice}`, { cause });
+  throw new RefusedError("file_exists", `${path} already exists`, { advice, cause });
 }
 
 /** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError certificate_unwritable */

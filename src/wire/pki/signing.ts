@@ -70,10 +70,9 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   const kind = (asymmetricKeyType === "ec" ? asymmetricKeyDetails?.namedCurve : asymmetricKeyType) ?? "";
   const found = ALGORITHMS[kind];
   if (found !== undefined) return found;
-  throw new RefusedError(
-    "key_kind",
-    `cannot sign with a key of type ${kind}; expected one of ${Object.keys(ALGORITHMS).join(", ")}`,
-  );
+  throw new RefusedError("key_kind", `cannot sign with a key of type ${kind}`, {
+    advice: `expected one of ${Object.keys(ALGORITHMS).join(", ")}`,
+  });
 }
 
 /** @throws RefusedError key_kind */

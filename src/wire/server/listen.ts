@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { portInUse } from "./port-in-use.ts";
 
@@ -73,19 +73,29 @@ async function isListening(path: string): Promise<boolean> {
 }
 
 function listenError({ namedBy, address }: ListenOptions, error: unknown): EnvironmentError {
-  const { code = "", message } = error as NodeJS.ErrnoException;
+  const { code = "" } = error as NodeJS.ErrnoException;
   const [flag = ""] = namedBy.split(" ");
-  const reason =
-    code === "EADDRINUSE" && "port" in address ? portInUse(address.port, flag) : (REASONS[code] ?? message);
-  return new EnvironmentError("listen_failed", `cannot listen on ${namedBy}: ${reason}`, { cause: error });
+  const { problem, advice } =
+    code === "EADDRINUSE" && "port" in address
+      ? portInUse(address.port, flag)
+      : (REASONS[code] ?? toProblem(error));
+  return new EnvironmentError("listen_failed", `cannot listen on ${namedBy}: ${problem}`, {
+    advice,
+    cause: error,
+  });
 }
 
-const REASONS: Readonly<Record<string, string>> = {
-  EACCES:
-    "permission denied; ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
-  EADDRNOTAVAIL: "this machine does not have that address",
-  ENOTFOUND: "the name has no address",
-  EAI_AGAIN: "the name cannot be looked up now",
-  ENOENT: "the socket's directory does not exist",
-  ENOTSUP: "this system cannot share a port between processes; remove --socket-reuse-port",
+const REASONS: Readonly<Record<string, Problem>> = {
+  EACCES: {
+    problem: "permission denied",
+    advice: "ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
+  },
+  EADDRNOTAVAIL: { problem: "this machine does not have that address" },
+  ENOTFOUND: { problem: "the name has no address" },
+  EAI_AGAIN: { problem: "the name cannot be looked up now" },
+  ENOENT: { problem: "the socket's directory does not exist" },
+  ENOTSUP: {
+    problem: "this system cannot share a port between processes",
+    advice: "remove --socket-reuse-port",
+  },
 };

@@ -1,4 +1,5 @@
 /** Explains EADDRINUSE. Pure. */
+import type { Problem } from "#lib/errors.ts";
 
 const ETCD = "an etcd that the system started (`systemctl status etcd`), or another quorate";
 const WEB_SERVER = "a web server such as nginx";
@@ -11,10 +12,10 @@ const USUAL_HOLDERS: Readonly<Record<number, string>> = {
 };
 
 /** @param flag The flag that sets the port, with its dashes. */
-export function portInUse(port: number, flag: string): string {
+export function portInUse(port: number, flag: string): Problem {
   const holder = USUAL_HOLDERS[port] ?? "another quorate, such as `npm start` or `npm run up`";
-  return (
-    `the port is in use, probably by ${holder}; stop that program (\`sudo ss -ltunp 'sport = :${port}'\` names it), ` +
-    `or choose another port with ${flag}`
-  );
+  return {
+    problem: `the port is in use, probably by ${holder}`,
+    advice: `stop that program (\`sudo ss -ltunp 'sport = :${port}'\` names it), or choose another port with ${flag}`,
+  };
 }

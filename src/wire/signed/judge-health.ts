@@ -1,6 +1,12 @@
 /** The one rule that says how a cluster is, for the service, its pages and doctor. Pure. */
 import { plural } from "#lib/plural.ts";
-import { CLOCK_SKEW_MAX_MS, type Health, type MemberHealth, type Report } from "./messages.ts";
+import {
+  type Announcement,
+  CLOCK_SKEW_MAX_MS,
+  type Health,
+  type MemberHealth,
+  type Report,
+} from "./messages.ts";
 
 /** The service asks an unchanged cluster for a report this often. */
 export const REPORT_INTERVAL_MS = 300_000;
@@ -10,12 +16,22 @@ export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
 const EXPIRY_NOTICE_MS_MAX = 30 * 86_400_000;
 
 export interface HealthProblem {
-  readonly kind: "silent" | "quorum" | "alarm" | "member" | "certificate" | "backup" | "vacancy";
+  readonly kind:
+    | "split"
+    | "lost-writes"
+    | "cannot-report"
+    | "silent"
+    | "quorum"
+    | "alarm"
+    | "member"
+    | "agent"
+    | "certificate"
+    | "backup"
+    | "vacancy";
   readonly text: string;
 }
 
 export interface HealthVerdict {
-  /** Only `silent` depends on the current time. */
   readonly state: "healthy" | "degraded" | "silent";
   /** Milliseconds since 1970. Undefined if no member has checked the cluster. */
   readonly checkedAt: number | undefined;
@@ -32,11 +48,74 @@ export function judgeHealth(report: Report, reportedAt: number, now: number): He
   const problems = [...problemsOf(report)];
   if (checkedAt !== undefined && now - checkedAt < SILENT_AFTER_MS)
     return { state: problems.length === 0 ? "healthy" : "degraded", checkedAt, problems };
-  const text =
-    checkedAt === undefined
-      ? "no member has reported the cluster's health"
-      : `no member has reported since ${timeText(checkedAt)}`;
+  if (checkedAt === undefined) return { ...UNREPORTED, problems: [...UNREPORTED.problems, ...problems] };
+  const text = `no member has reported since ${timeText(checkedAt)}`;
   return { state: "silent", checkedAt, problems: [{ kind: "silent", text }, ...problems] };
+}
+
+/** The verdict on a cluster that no member has checked. */
+export const UNREPORTED: HealthVerdict = {
+  state: "silent",
+  checkedAt: undefined,
+  problems: [{ kind: "silent", text: "no member has reported the cluster's health" }],
+};
+
+/** The announcements that degrade a cluster, the worst first. */
+const ANNOUNCED_FAULTS = [
+  { announced: "split", kind: "split", phrase: "serves a second cluster" },
+  { announced: "lost-writes", kind: "lost-writes", phrase: "reports lost writes" },
+  { announced: "no-quorum", kind: "quorum", phrase: "has no quorum" },
+  { announced: "cannot-report", kind: "cannot-report", phrase: "cannot report" },
+] as const;
+
+/** Whether the announcement says that something is wrong with the cluster. A waiting spare, for example, is no fault. */
+export function isFault({ kind }: Announcement): boolean {
+  return ANNOUNCED_FAULTS.some(({ announced }) => announced === kind);
+}
+
+/** The worst comes first. @param announcements The live ones. */
+export function listAnnouncedFaults(announcements: readonly Announcement[]) {
+  return ANNOUNCED_FAULTS.flatMap(({ announced, kind, phrase }) =>
+    announcements
+      .filter((each) => each.kind === announced)
+      .map(({ name, reason }) => ({ kind, text: `${name} ${phrase}: ${reason}` })),
+  );
+}
+
+/** Makes the verdict degraded if a machine announces a fault, even a silent one. @param announcements The live ones. */
+export function addAnnouncedFaults(
+  verdict: HealthVerdict,
+  announcements: readonly Announcement[],
+): HealthVerdict {
+  const faults = listAnnouncedFaults(announcements);
+  if (faults.length === 0) return verdict;
+  return { ...verdict, state: "degraded", problems: [...faults, ...verdict.problems] };
+}
+
+/** A member that the majority reports as unhealthy is only cut off, so its word does not mean that the quorum is lost. */
+export function dropCutOff(
+  announcements: readonly Announcement[],
+  report: Report,
+  verdict: HealthVerdict,
+): readonly Announcement[] {
+  const unhealthyIds = hasRecentCheck(verdict) ? unhealthyMembers(report.health) : [];
+  const cutOff = report.members.filter(({ id }) => unhealthyIds.includes(id));
+  return announcements.filter(
+    ({ kind, name }) => kind !== "no-quorum" || !cutOff.some((member) => member.name === name),
+  );
+}
+
+/** Whether the last check is recent enough to say how each member is. */
+export function hasRecentCheck({ problems }: HealthVerdict): boolean {
+  return problems.every(({ kind }) => kind !== "silent");
+}
+
+/** Whether a certificate has expired, or soon will. @param time Milliseconds since 1970. */
+export function needsRenewal(
+  { from, until }: NonNullable<MemberHealth["certificate"]>,
+  time: number,
+): boolean {
+  return until - time <= Math.min(EXPIRY_NOTICE_MS_MAX, (until - from) / 10);
 }
 
 /** The IDs of the members that clients should avoid. Without a quorum, no member is better than another. */
@@ -73,10 +152,14 @@ function* problemsOf({ health, members, size, backupFailure }: Report): Generato
     if (fault !== "") yield { kind: "member", text: `${nameOf(id)} ${fault}` };
   }
   for (const { id } of members) {
+    if (checked.get(id)?.isAgentSilent)
+      yield { kind: "agent", text: `${nameOf(id)} runs without its agent, or the agent's port is blocked` };
+  }
+  for (const { id } of members) {
     const { certificate } = checked.get(id) ?? {};
     if (certificate === undefined || health === undefined) continue;
     const leftMs = certificate.until - health.time;
-    if (leftMs > Math.min(EXPIRY_NOTICE_MS_MAX, (certificate.until - certificate.from) / 10)) continue;
+    if (!needsRenewal(certificate, health.time)) continue;
     const text = `a certificate of ${nameOf(id)} ${leftMs < 0 ? "expired" : "expires"} at ${timeText(certificate.until)}`;
     yield { kind: "certificate", text };
   }

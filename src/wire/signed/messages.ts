@@ -6,10 +6,23 @@ export const SIGNED_TOKEN = /^[0-9a-f]{48}$/;
 /** Two clocks that differ by more than this are not both right. */
 export const CLOCK_SKEW_MAX_MS = 600_000;
 
+/** The response header that holds the value for `Recipient.challenge`. */
+export const CHALLENGE_HEADER = "x-quorate-challenge";
+
+/** Binds a message to one service, and to one life of the token there. */
+export interface Recipient {
+  /** The origin that the signer sent the message to. No service can influence it. */
+  readonly origin: string;
+  /** The service's own value, which is the same under all its names. Empty if the service gave none. */
+  readonly challenge: string;
+}
+
 interface Signed {
   readonly token: string;
-  /** The signer's clock, in milliseconds since 1970. */
+  /** Milliseconds since 1970, by the service's clock for a report or an announcement, and otherwise by the signer's. */
   readonly time: number;
+  /** `SignedToken.post` always sets it. Without it, every service accepts the message while its time is current. */
+  readonly to?: Recipient | undefined;
 }
 
 /** A report repeats these settings, so that it can create the token again. */
@@ -30,13 +43,14 @@ export interface Descriptor extends Signed, TokenSettings {
   readonly foundUntil: number;
 }
 
-/** A machine's offer to be a founder. */
+/** A machine's request to be a founder. */
 export interface SignedRegistration extends Signed {
   readonly purpose: "registration";
   readonly name: string;
   readonly peerUrls: readonly string[];
   /** 32 random hex digits that the machine keeps on its disk. They tell it from an earlier machine at its address. */
   readonly nonce: string;
+  readonly agentPort?: number | undefined;
 }
 
 export interface ReportedMember {
@@ -48,6 +62,8 @@ export interface ReportedMember {
   /** Empty until the member has started. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
+  /** The port of the member's agent, on the hosts of its peer URLs. Absent until that agent has answered. */
+  readonly agentPort?: number | undefined;
 }
 
 export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
@@ -56,6 +72,8 @@ export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
 export interface MemberHealth {
   readonly id: string;
   readonly state: (typeof MEMBER_STATES)[number];
+  /** The member answers, but its agent does not. */
+  readonly isAgentSilent?: boolean | undefined;
   readonly version?: string | undefined;
   readonly dbBytes?: number | undefined;
   /** The validity of the member's certificate that expires first, in milliseconds since 1970. */
@@ -104,74 +122,48 @@ export interface Report extends Signed, TokenSettings, BackupState {
   readonly sequence: number;
   /** The time of the last resize, which every later report repeats. */
   readonly resizedAt?: number | undefined;
-  /** The IDs of the clusters that recoveries have replaced, which every later report repeats. Their members must stop. */
+  /** The IDs of the clusters that recoveries have replaced. It is only a hint, which a later recovery inherits. */
   readonly replaces?: readonly string[] | undefined;
   readonly members: readonly ReportedMember[];
   /** Absent until a member of this cluster has reported. */
   readonly health?: Health | undefined;
 }
 
-/** `quorate recover` asks every machine for an offer (docs/internals/recovery.md). */
-export interface RollCall extends Signed {
-  readonly purpose: "rollCall";
-}
-
-/** Data that a new cluster could start from. */
-export interface RecoverySource {
-  readonly revision: number;
-  /** The last applied log entry of a member's data, or 0 for a backup. Users and leases change without a revision. */
-  readonly index: number;
-  /** When the backup was taken, in milliseconds since 1970. Undefined for a member's data. */
-  readonly backupAt?: number | undefined;
-}
-
-/** A machine's answer to a roll call. */
-export interface Offer extends Signed {
-  readonly purpose: "offer";
-  /** The time of the roll call. */
-  readonly call: number;
-  /** The member's ID, or a random one that lasts as long as the process of a machine without data. */
-  readonly machine: string;
-  readonly name: string;
-  /** The cluster of the machine's data. */
-  readonly clusterId?: string | undefined;
-  /** The IDs of the voters, as the machine's running member lists them. The last report may be older than that list. */
-  readonly voters?: readonly string[] | undefined;
-  /** The newest generation that the machine knows, or 0. */
-  readonly generation: number;
-  /** `quorum`: it reaches a majority. `searching`: it checks its backups. `failed`: it has given up an order. */
-  readonly state: (typeof OFFER_STATES)[number];
-  readonly source?: RecoverySource | undefined;
-  readonly problem?: string | undefined;
-}
-
-export const OFFER_STATES = ["quorum", "searching", "ready", "restoring", "failed"] as const;
-
-/** Allows one machine to start a new cluster from its source. Nothing changes until it has reported that cluster. */
-export interface RecoveryOrder extends Signed {
-  readonly purpose: "order";
-  /** The time of the roll call that the operator has seen the answers to. */
-  readonly call: number;
-  readonly machine: string;
-  readonly generation: number;
-  /** The revision that the operator has accepted. The source must not be older. */
-  readonly revision: number;
-  /** The clusters whose members have answered. */
-  readonly replaces: readonly string[];
-}
-
-export type RecoveryMessage = RollCall | Offer | RecoveryOrder;
-
-/** The service keeps at most this many messages of a recovery, and refuses further offers. */
-export const RECOVERY_MESSAGES_MAX = 32;
 /** A report names at most this many replaced clusters, and drops the oldest. */
 export const REPLACED_MAX = 16;
-/** A service that holds back a roll call or an order cannot use it after this long. */
-export const RECOVERY_VALID_MS = 1_800_000;
 
-/** @param date The time of day, in milliseconds since 1970. */
-export function isValidAt({ time }: RecoveryMessage, date: number): boolean {
-  return date >= time - CLOCK_SKEW_MAX_MS && date <= time + RECOVERY_VALID_MS;
+/** `resolved` withdraws the machine's announcement. */
+export const ANNOUNCEMENT_KINDS = [
+  "waiting",
+  "no-quorum",
+  "other-cluster",
+  "split",
+  "cannot-report",
+  "lost-writes",
+  "resolved",
+] as const;
+
+/** The service drops an announcement after this long, so a machine repeats it while it holds. */
+export const ANNOUNCEMENT_TTL_MS = 300_000;
+
+/** No token has more announcements. A small cluster's token has room for fewer. */
+export const ANNOUNCEMENTS_MAX = 34;
+
+/** Says where a machine is that no report may list, and what its trouble is. It never makes another machine stop. */
+export interface Announcement extends Signed {
+  readonly purpose: "announcement";
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly agentPort?: number | undefined;
+  /** `other-cluster`: the token follows another cluster than this member's. `split`: this member also has a leader. */
+  readonly kind: (typeof ANNOUNCEMENT_KINDS)[number];
+  /** Anybody with the token's URL can read it. */
+  readonly reason: string;
+}
+
+/** Whether an announcement still holds. @param now The service's clock, in milliseconds since 1970. */
+export function isLive({ kind, time }: Announcement, now: number): boolean {
+  return kind !== "resolved" && now < time + ANNOUNCEMENT_TTL_MS;
 }
 
 /** Deletes the token. */
@@ -179,7 +171,7 @@ export interface Deletion extends Signed {
   readonly purpose: "deletion";
 }
 
-export type Message = Descriptor | SignedRegistration | Report | Deletion | RecoveryMessage;
+export type Message = Descriptor | SignedRegistration | Report | Deletion | Announcement;
 export type Purpose = Message["purpose"];
 export type MessageOf<P extends Purpose> = Extract<Message, { purpose: P }>;
 
@@ -199,8 +191,8 @@ export interface SignedState {
   /** At most the descriptor's size, in the order of their arrival. */
   readonly registrations: readonly Envelope[];
   readonly report?: Envelope | undefined;
-  /** The newest roll call, the newest order, and each machine's newest offer. */
-  readonly recovery?: readonly Envelope[] | undefined;
+  /** Each machine's newest announcement. */
+  readonly announcements?: readonly Envelope[] | undefined;
   /** Asks for a report although nothing has changed, because the token would otherwise expire. */
   readonly reportDue?: boolean | undefined;
 }
@@ -218,6 +210,6 @@ export function sameMembers(a: readonly ReportedMember[], b: readonly ReportedMe
   return a.length === b.length && a.every((member) => others.has(fingerprint(member)));
 }
 
-function fingerprint({ id, name, peerUrls, clientUrls, isLearner }: ReportedMember): string {
-  return JSON.stringify([id, name, peerUrls, clientUrls, isLearner]);
+function fingerprint({ id, name, peerUrls, clientUrls, isLearner, agentPort }: ReportedMember): string {
+  return JSON.stringify([id, name, peerUrls, clientUrls, isLearner, agentPort]);
 }

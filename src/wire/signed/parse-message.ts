@@ -3,12 +3,12 @@ import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
+  ANNOUNCEMENT_KINDS,
   type Health,
   MEMBER_STATES,
   type MemberHealth,
   type Message,
   type MessageOf,
-  OFFER_STATES,
   type Purpose,
   REPLACED_MAX,
   type ReportedMember,
@@ -29,7 +29,7 @@ const id = text(/^[0-9a-f]{1,16}$/, "1 to 16 lower-case hex digits");
 const printable = text(/^\P{C}*$/u, `at most ${TEXT_LENGTH_MAX} printable characters`);
 const url = text(/^https?:\/\/[^\p{C}\s,/?#@]+:\d{1,5}$/u, "a URL such as http://10.0.1.10:2380");
 const time = integer(0, TIME_MAX);
-const replaces = list(id, 0, REPLACED_MAX);
+const port = integer(1, 65_535);
 
 const member = object<ReportedMember>({
   id,
@@ -37,11 +37,13 @@ const member = object<ReportedMember>({
   peerUrls: list(url, 1, URLS_MAX),
   clientUrls: list(url, 0, URLS_MAX),
   isLearner: oneOf([true, false]),
+  agentPort: optional(port),
 });
 
 const memberHealth = object<MemberHealth>({
   id,
   state: oneOf(MEMBER_STATES),
+  isAgentSilent: optional(oneOf([true, false])),
   version: optional(text(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),
   dbBytes: optional(integer(0)),
   certificate: optional(object({ from: time, until: time })),
@@ -57,14 +59,17 @@ const health = object<Health>({
   healingFault: optional(printable),
 });
 
-const SIGNED = { token: text(SIGNED_TOKEN, "48 lower-case hex digits"), time };
-const RECOVERY = { ...SIGNED, call: time, machine: id, generation: integer(0) };
+const SIGNED = {
+  token: text(SIGNED_TOKEN, "48 lower-case hex digits"),
+  time,
+  to: optional(object({ origin: printable, challenge: printable })),
+};
 const SETTINGS = {
   ...SIGNED,
   size: integer(1),
   label: optional(printable),
   domain: optional(printable),
-  clientPort: optional(integer(1, 65_535)),
+  clientPort: optional(port),
   srvName: optional(printable),
 };
 
@@ -74,6 +79,7 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     ...SIGNED,
     name: text(/^[^\p{C}=,]+$/u, 'a name without "=" or ","'),
     peerUrls: list(url, 1, URLS_MAX),
+    agentPort: optional(port),
     nonce: text(/^[0-9a-f]{32}$/, "32 lower-case hex digits"),
   },
   report: {
@@ -82,24 +88,21 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     generation: integer(1),
     sequence: integer(1),
     resizedAt: optional(time),
-    replaces: optional(replaces),
+    replaces: optional(list(id, 0, REPLACED_MAX)),
     members: reportedMembers,
     health: optional(health),
     lastBackup: optional(time),
     backupFailure: optional(object({ time, reason: printable })),
   },
   deletion: SIGNED,
-  rollCall: SIGNED,
-  offer: {
-    ...RECOVERY,
+  announcement: {
+    ...SIGNED,
     name: printable,
-    state: oneOf(OFFER_STATES),
-    clusterId: optional(id),
-    voters: optional(list(id, 1, MEMBERS_MAX)),
-    source: optional(object({ revision: integer(0), index: integer(0), backupAt: optional(time) })),
-    problem: optional(printable),
+    peerUrls: list(url, 1, URLS_MAX),
+    agentPort: optional(port),
+    kind: oneOf(ANNOUNCEMENT_KINDS),
+    reason: printable,
   },
-  order: { ...RECOVERY, revision: integer(0), replaces },
 };
 
 /** @throws RefusedError value_malformed */
@@ -109,7 +112,7 @@ export function parseMessage(message: string): Message {
   return { purpose, ...object<object>(FIELDS[purpose])(json, "") } as Message;
 }
 
-/** Makes any text acceptable as a reason in a report. */
+/** Makes any text acceptable as a reason in a report or an announcement. */
 export function reportedText(reason: string): string {
   return truncate(reason.replaceAll(/\p{C}+/gu, " "), TEXT_LENGTH_MAX - 1).toWellFormed();
 }

@@ -27,8 +27,8 @@ export class TokenKey {
           : `the token's secret has ${secret.length} characters`;
       throw new RefusedError(
         "bad_secret",
-        `${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits; ` +
-          'copy the whole join URL again, including everything after "#"',
+        `${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits`,
+        { advice: 'copy the whole join URL again, including everything after "#"' },
       );
     }
     this.#secret = secret;
@@ -40,7 +40,7 @@ export class TokenKey {
   }
 
   /** Returns 32 bytes that reveal neither the secret nor the key for another purpose. */
-  derive(purpose: "signing" | "backup name" | "backup content"): Buffer {
+  derive(purpose: "signing" | "backup name" | "backup content" | "agent port" | "peer CA"): Buffer {
     const secret = Buffer.from(this.#secret, "hex");
     return Buffer.from(hkdfSync("sha256", secret, "", `quorate ${purpose} key 1`, SECRET_BYTES));
   }

@@ -18,7 +18,7 @@ const openStore = (folder: string): BackupStore => new BackupStore(new Directory
 
 function save(store: BackupStore, revision: number, keep: number): Promise<string> {
   return store.save(
-    { clusterId: "c1", generation: 1, revision, time: 1e12 },
+    { clusterId: "c1", generation: 1, revision, lastEntry: { term: 2, index: revision }, time: 1e12 },
     [Buffer.from(`${revision}`)],
     keep,
   );

@@ -13,6 +13,7 @@ const info = (revision: number, generation = 1, time = 1e12): BackupInfo => ({
   clusterId: "c1",
   generation,
   revision,
+  lastEntry: { term: 2, index: revision },
   time,
 });
 
@@ -105,7 +106,10 @@ test("a backup in the first version of the format stays readable", async () => {
     Buffer.from("KL5dCuqEi7a0ilM9tt0GytgzQo8bRMzh3oX3Z0jNDRpuOlD6gbLkdnezCnW2DIOP2aiFMLqCUrok1twB", "base64"),
   );
   const file = join(temporaryFolder(), "snapshot.db");
-  expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject(info(7));
+  expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject({
+    ...info(7),
+    lastEntry: { term: 0, index: 0 },
+  });
   expect(readFileSync(file, "utf8")).toBe("data");
 });
 

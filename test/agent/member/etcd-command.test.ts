@@ -3,7 +3,8 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
-import { JOIN_FLAGS, joiningConfig } from "#agent/member/join-flags.ts";
+import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -12,6 +13,12 @@ const STATE = { "initial-cluster-state": "existing" };
 
 const command = (line: string, environment = {}, discovery = TOKEN_URL): EtcdCommand =>
   new EtcdCommand({ argv: line.split(" "), environment }, discovery);
+
+const SIGNED_URL = `http://service/${"a".repeat(48)}`;
+
+function readJoin(etcd: EtcdCommand, ...flags: string[]): JoinCommand {
+  return readJoinCommand(parseFlags(JOIN_FLAGS, flags, {}), etcd, {});
+}
 
 test("join reads etcd's settings from flags and variables, skipping unknown flags", () => {
   const { config } = command("etcd --new-switch -name a --max-learners 2 --v2-deprecation=new", {
@@ -26,7 +33,7 @@ test("etcd gets no discovery settings, and no flag that shadows a variable", () 
     { ETCD_DISCOVERY: TOKEN_URL, HOME: "/" },
     "",
   );
-  expect([etcd.config.discovery, etcd.wantsProxy]).toEqual([TOKEN_URL, true]);
+  expect([etcd.config.discovery, readJoin(etcd).fallsBackToProxy]).toEqual([TOKEN_URL, true]);
   expect(etcd.withSettings(STATE, "")).toEqual({
     argv: ["etcd", "--name", "a"],
     environment: { HOME: "/", ETCD_INITIAL_CLUSTER_STATE: "existing" },
@@ -70,7 +77,8 @@ test("join passes unknown arguments to etcd unchanged", () => {
 test("with a join URL, join ignores how an adopted cluster began", () => {
   const url = `http://service/${"a".repeat(48)}`;
   const etcd = command("etcd --initial-cluster a=http://a:1", { ETCD_DISCOVERY_SRV: "old" }, `${url}#secret`);
-  expect(etcd.config).toMatchObject({ discovery: url, discoverySecret: "secret", discoverySrv: "" });
+  expect(etcd.config).toMatchObject({ discovery: url, discoverySrv: "" });
+  expect(etcd.secret).toBe("secret");
 });
 
 test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {
@@ -85,18 +93,30 @@ test("a restart keeps a file's secret from etcd even if the data directory canno
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
 });
 
-test("join also reads a node's variables for the flags that they share", () => {
-  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
-  const { config } = command(
-    "etcd",
-    { ETCD_JOIN_ONLY: "true", ETCD_BACKUP_TO: "/b", ETCD_REPLACE_AFTER: "7s" },
-    values.discovery,
-  );
-  expect(joiningConfig(values, config, {})).toMatchObject({
-    joinOnly: true,
-    backupTo: "/b",
-    replaceAfterMs: 7000,
+test("join also finds its flags among the member's settings, and passes none of them on", () => {
+  const variables = {
+    ETCD_JOIN_ONLY: "true",
+    ETCD_BACKUP_TO: "/b",
+    QUORATE_DISCOVERY: SIGNED_URL,
+    QUORATE_SECRET: "s",
+  };
+  const etcd = command("quorate node --rejoin --replace-after 7s --backup-keep=2", variables, SIGNED_URL);
+  expect(readJoin(etcd, "--backup-keep=24").settings).toMatchObject({
+    policy: { joinOnly: true, rejoin: true, replaceAfterMs: 7000 },
+    backup: { to: "/b", keep: 24 },
+    agentPort: undefined,
   });
+  expect(etcd.forRestart("")).toEqual({ argv: ["quorate", "node"], environment: {} });
+});
+
+test("an agent's settings survive JSON, even without a quota", () => {
+  const etcd = command("etcd --quota-backend-bytes=-1 --tls-min-version TLS1.3", {}, `${SIGNED_URL}#secret`);
+  const { settings } = readJoin(etcd, "--agent-port=2384");
+  expect(settings).toMatchObject({
+    agentPort: 2384,
+    member: { quotaBytes: Number.MAX_SAFE_INTEGER, tlsMinVersion: "TLSv1.3" },
+  });
+  expect(JSON.parse(JSON.stringify(settings))).toEqual(settings);
 });
 
 test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
@@ -117,7 +137,7 @@ test("a file may tell a machine to wait, and etcd never sees that value", () => 
   writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
   const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
   const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
-  expect(joiningConfig(values, etcd.config, {}).discoveryFallback).toBe("wait");
+  expect(readJoin(etcd).settings.policy.isSpare).toBe(true);
   const [, flag = ""] = etcd.forRestart(folder).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
 });

@@ -6,6 +6,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 
@@ -22,12 +23,7 @@ async function memberAt(server: Server, scheme: string) {
 
 async function stateOf(server: Server, scheme: string, ...flags: string[]): Promise<() => Promise<string>> {
   const config = nodeConfig(...flags);
-  const probe = new PeerProbe(
-    config,
-    clusterAccess(config, credentialsIn({})),
-    [],
-    new AbortController().signal,
-  );
+  const probe = new PeerProbe(clusterAccess(config, credentialsIn({})), new AbortController().signal);
   // The request for the members fails in each case, but only after a timeout for a paused member.
   vi.spyOn(probe, "views").mockResolvedValue([]);
   const member = await memberAt(server, scheme);
@@ -61,4 +57,24 @@ test("a web server at a member's address is not that member", async () => {
 
 test("a TLS member that accepts connections and sends nothing counts as paused", async () => {
   await expect.poll(await stateOf(createServer(), "https"), PATIENT).toBe("listening");
+});
+
+test("peer traffic comes from the member's agent, and from its client URL only if the agent is silent", async () => {
+  const metrics = 'etcd_server_id{server_id="1"} 1\netcd_network_peer_received_bytes_total{From="2"} 5\n';
+  const member = await memberAt(
+    createHttpServer((_, response) => response.end(metrics)),
+    "http",
+  );
+  const read = async (status: Pick<MachineStatus, "member"> | undefined) => {
+    const access = clusterAccess(nodeConfig(), credentialsIn({}));
+    const probe = new PeerProbe(access, new AbortController().signal, () =>
+      Promise.resolve(status as MachineStatus),
+    );
+    const traffic = await probe.traffic([{ ...member, clientUrls: member.peerUrls }]);
+    return traffic.get(1n)?.receivedBytes.get(2n);
+  };
+  expect(
+    await read({ member: { role: "leader", traffic: { receivedBytes: { 2: 7 }, sendFailures: {} } } }),
+  ).toBe(7);
+  expect(await read(undefined)).toBe(5);
 });

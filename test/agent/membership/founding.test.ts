@@ -4,6 +4,7 @@ import { Founding, type PeerView } from "#agent/membership/founding.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Envelope } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { openReader } from "./open-reader.ts";
 
 const [MINUTE, DAY] = [60_000, 86_400_000];
 const OWN_NONCE = "a".repeat(32);
@@ -47,7 +48,9 @@ function machine(answer: (nowMs: number) => Answer, { joinOnly = false, views = 
   const founding = new Founding(
     { name: "a", peerUrls: urlsOf("a"), joinOnly },
     {
-      token: new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
+      token: openReader(
+        new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
+      ),
       probe: { views: () => Promise.resolve(views) },
       mark: {
         read: () => seen.nonce,

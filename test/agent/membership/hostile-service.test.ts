@@ -1,6 +1,6 @@
 /** A machine's decisions against the real service, when a stranger, a restore or the service's transport interferes. */
 import { expect, onTestFinished, test } from "vitest";
-import { type Beginning, Founding } from "#agent/membership/founding.ts";
+import { Founding, type FoundingResult } from "#agent/membership/founding.ts";
 import { reportCluster } from "#agent/token/report-cluster.ts";
 import { reportMemory } from "#agent/token/report-memory.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
@@ -13,6 +13,7 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { memberId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { openReader } from "./open-reader.ts";
 
 const WINDOW_MS = 300_000;
 const FOUNDER = { name: "a", peerUrls: ["http://a.example:2380"] };
@@ -40,10 +41,16 @@ function create(token: SignedToken, size: number): Promise<unknown> {
 }
 
 /** Starts FOUNDER without data, and no peer answers it. @param date Its time of day. */
-function beginAt(token: SignedToken, nonce: string, date: number): Promise<Beginning> {
+function beginAt(token: SignedToken, nonce: string, date: number): Promise<FoundingResult> {
   const mark = { read: () => nonce, create: () => nonce, remove() {} };
   const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
-  const ports = { token, probe: { views: () => Promise.resolve([]) }, mark, clock, logger: silentLogger };
+  const ports = {
+    token: openReader(token),
+    probe: { views: () => Promise.resolve([]) },
+    mark,
+    clock,
+    logger: silentLogger,
+  };
   return new Founding({ ...FOUNDER, joinOnly: false }, ports).begin();
 }
 
@@ -116,13 +123,14 @@ test("after the founding window, a restored registry lets no machine found a clu
   const reporter = {
     readCluster: () => Promise.resolve({ clusterId: "c1", members, isLeader: true }),
     memory: reportMemory(key.token),
+    date: Date.now,
   };
   await create(tokenAt(current, key), 1);
   await reportCluster({ ...reporter, token: tokenAt(current, key) });
   // This registry is as old as the token, so it waits for one founder.
   const token = tokenAt(restored, key);
   await create(token, 1);
-  const begin = (): Promise<Beginning> => beginAt(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
+  const begin = (): Promise<FoundingResult> => beginAt(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
   await expect(begin()).rejects.toMatchObject({ code: "founding_ended" });
   await reportCluster({ ...reporter, token });
   expect(await begin()).toMatchObject({ type: "join", report: { clusterId: "c1", sequence: 2 } });

@@ -2,22 +2,78 @@ import { expect, test } from "vitest";
 import { Replacement } from "#agent/membership/replacement.ts";
 import type { RunningCluster } from "#agent/rules/survey.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { ModelCluster } from "#test/sim/join/model-cluster.ts";
+
+const SURVEY_MS = 2000;
+const NEWCOMER = { name: "new", peerUrls: ["new"], size: 3 };
+
+/** Member 1 leads, and member 3 does not answer. Time passes only in surveys and sleeps. */
+function createCluster() {
+  const state = { nowMs: 0, connection: 1, heardBytes: 1, removedAtMs: 0, onLock: (): unknown => undefined };
+  let members = [1n, 2n, 3n].map((id) => ({
+    id,
+    name: `m${id}`,
+    peerUrls: [`url${id}`],
+    clientUrls: [],
+    isLearner: false,
+  }));
+  const done = () => Promise.resolve();
+  const sleep = (ms: number) => {
+    state.nowMs += ms;
+    return done();
+  };
+  const cluster: RunningCluster = {
+    async survey() {
+      await sleep(SURVEY_MS);
+      const receivedBytes = new Map([
+        [2n, state.nowMs],
+        [3n, state.heardBytes],
+      ]);
+      return {
+        connection: state.connection,
+        members,
+        record: undefined,
+        answering: new Set([1n, 2n]),
+        listening: new Set(),
+        traffic: new Map([[1n, { isLeader: true, receivedBytes, sendFailures: new Map() }]]),
+        hasLearners: true,
+      };
+    },
+    tryLock() {
+      state.onLock();
+      return Promise.resolve({ write: done, release: done });
+    },
+    remove(removed) {
+      state.removedAtMs = state.nowMs;
+      members = members.filter(({ id }) => id !== removed);
+      return done();
+    },
+    add: () => Promise.resolve({ memberId: 4n, members }),
+    promote: done,
+    differs: () => Promise.resolve(false),
+  };
+  return { state, replacement: new Replacement(cluster, { now: () => state.nowMs, sleep }, silentLogger) };
+}
 
 test("silence that was observed through one connection does not count through the next", async () => {
-  const model = new ModelCluster("none");
-  const [dead, ...others] = ["a", "b", "c"].map((url) => model.add([url], false, 0));
-  for (const member of others) member.state = "up";
-  model.tick(0);
-  let connection = 1;
-  const cluster = { survey: () => Promise.resolve({ ...model.survey(), connection }) } as RunningCluster;
-  const replacement = new Replacement(
-    cluster,
-    { now: () => 0, sleep: () => Promise.resolve() },
-    silentLogger,
-  );
-  const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get(dead?.id ?? 0n)?.type;
+  const { state, replacement } = createCluster();
+  const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get(3n)?.type;
   expect([await look(), await look()]).toEqual(["unknown", "silent"]);
-  connection++;
+  state.connection++;
   expect([await look(), await look()]).toEqual(["unknown", "silent"]);
+});
+
+test.for([10_000, 11_000, 12_000])(
+  "a removal takes the whole wait of %i ms, and one survey at each end",
+  async (replaceAfterMs) => {
+    const { state, replacement } = createCluster();
+    await replacement.enter({ ...NEWCOMER, replaceAfterMs });
+    expect(state.removedAtMs).toBe(replaceAfterMs + 2 * SURVEY_MS);
+  },
+);
+
+test("a member that is heard at the very end of the wait gets the whole wait again", async () => {
+  const { state, replacement } = createCluster();
+  state.onLock = () => (state.heardBytes = 2);
+  await replacement.enter({ ...NEWCOMER, replaceAfterMs: 10_000 });
+  expect(state.removedAtMs).toBe(2 * 10_000 + 3 * SURVEY_MS);
 });

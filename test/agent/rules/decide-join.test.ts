@@ -231,3 +231,52 @@ test.for([
   const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([[0n, leader]]) };
   expect(observe(observe(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
 });
+
+test("an error that is no alarm blocks nothing", () => {
+  expect(alarmAdvice(["etcdserver: no leader"])).toBeUndefined();
+});
+
+test("a spare waits while the cluster is full", () => {
+  expect(outcome(newcomer({ isSpare: true }), observation([ALIVE, ALIVE, ALIVE]))).toBe("wait");
+});
+
+test("an interrupted replacement is finished although the cluster was larger than its token", () => {
+  const record = { ...member(8), step: "add", voters: 4 } as const;
+  expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), record })).toBe("add");
+});
+
+test("a silent learner is removed at once only by the machine that has one of its addresses", () => {
+  const seen = observation([silent(0), ALIVE, ALIVE], 0);
+  expect(outcome(newcomer({ peerUrls: ["url0"] }), seen)).toBe("remove m0");
+  expect(decideJoin(newcomer(), seen, false)).toEqual({
+    type: "wait",
+    reason: "learner m0 (0) does not answer, and no member hears from it; it is replaced after 2s of silence",
+    leftMs: AFTER_MS,
+  });
+  expect(outcome(newcomer({ peerUrls: ["url0"] }), observation([silent(0), ALIVE, ALIVE]))).toBe("wait");
+  expect(sharesUrl({ peerUrls: ["a", "b"] }, { peerUrls: ["b", "c"] })).toBe(true);
+});
+
+test("a learner is promoted only if the record names it, and it has started and answers", () => {
+  const record = { ...member(0), step: "promote", voters: 0 } as const;
+  const seen = { ...observation([ALIVE, ALIVE, ALIVE], 0), record };
+  expect(outcome(newcomer(), { ...seen, record: { ...record, peerUrls: ["other"] } })).toBe("wait");
+  expect(outcome(newcomer(), { ...seen, answering: new Set() })).toBe("wait");
+  const members = seen.members.with(0, { ...member(0, true), name: "", peerUrls: ["url0", "url7"] });
+  expect(decideJoin(newcomer(), { ...seen, members }, false)).toEqual({
+    type: "wait",
+    reason: "learner url0,url7 (0) is joining",
+  });
+});
+
+test("all machines remove the lowest ID among members that are equally dead", () => {
+  const seen = observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]);
+  expect(outcome(newcomer(), seen)).toBe("remove m0");
+  expect(outcome(newcomer(), { ...seen, members: seen.members.toReversed() })).toBe("remove m0");
+});
+
+test("a newcomer says why a member's liveness keeps it out", () => {
+  expect(decideJoin(newcomer({ name: "m0" }), observation([ALIVE]), false).reason).toBe(
+    "member m0 (0) answers; it has this machine's name or peer URL",
+  );
+});

@@ -111,3 +111,15 @@ test("the cluster remembers the last 64 members that have left, each once", () =
   const value = [...ids, 70n].reduce(withLeft, "");
   expect(value.split(" ")).toEqual(ids.slice(6).map((id) => id.toString(16)));
 });
+
+test("the leadership goes to the first healthy member by name", () => {
+  expect(decide({ id: 1n }, "a* d c b-")).toBe("elect c");
+});
+
+test("a learner without a join record does not delay a removal", () => {
+  expect(decideLeave({ id: 1n }, { ...rosterOf("a b* c+"), record: undefined }, false).type).toBe("remove");
+});
+
+test("an urgent removal ignores a learner that has never started, because nobody promotes it", () => {
+  expect(decide({ id: 1n }, "a b* !", true)).toBe("remove a");
+});

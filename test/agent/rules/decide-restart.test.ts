@@ -2,7 +2,12 @@ import { expect, test } from "vitest";
 import type { TokenState } from "#agent/membership/founding.ts";
 import { Restart } from "#agent/membership/restart.ts";
 import { decideMove } from "#agent/rules/decide-move.ts";
-import { decideRestart, type Returner, refuseIfUnused } from "#agent/rules/decide-restart.ts";
+import {
+  decideRestart,
+  isMovedLearner,
+  type ReturningMachine,
+  rejectIfUnused,
+} from "#agent/rules/decide-restart.ts";
 import { observe } from "#agent/rules/liveness.ts";
 import type { Member } from "#etcd/members/member.ts";
 
@@ -29,7 +34,13 @@ function seen(members: readonly Member[], answering: readonly bigint[] = [1n, 2n
 }
 
 test.for<
-  [string, Partial<Returner>, ReturnType<typeof seen> | undefined, without: string, withRejoin: string]
+  [
+    string,
+    Partial<ReturningMachine>,
+    ReturnType<typeof seen> | undefined,
+    without: string,
+    withRejoin: string,
+  ]
 >([
   ["a listed member", {}, seen(MEMBERS), "start", "start"],
   ["a member at a new address", { peerUrls: ["new"] }, seen(MEMBERS), "start", "start"],
@@ -39,9 +50,9 @@ test.for<
     { peerUrls: ["new"] },
     seen([member(1), { ...member(3), isLearner: true }]),
     "member_moved",
-    "moveAside",
+    "rejoin",
   ],
-  ["a removed member", {}, seen(MEMBERS.slice(0, 2)), "member_removed", "moveAside"],
+  ["a removed member", {}, seen(MEMBERS.slice(0, 2)), "member_removed", "rejoin"],
   [
     "a member that has left",
     { hasLeft: true },
@@ -50,9 +61,9 @@ test.for<
     "member_removed",
   ],
   ["a member whose cluster has no quorum", {}, undefined, "start", "start"],
-  ["damaged data", { data: DAMAGED }, seen(MEMBERS), "data_damaged", "moveAside"],
-  ["damaged data without a quorum", { data: DAMAGED }, undefined, "data_damaged", "wait"],
-  ["foreign data", { clusterId: 8n }, seen(MEMBERS), "other_cluster", "moveAside"],
+  ["damaged data", { data: DAMAGED }, seen(MEMBERS), "data_damaged", "rejoin"],
+  ["damaged data without a quorum", { data: DAMAGED }, undefined, "wait", "wait"],
+  ["foreign data", { clusterId: 8n }, seen(MEMBERS), "other_cluster", "rejoin"],
   [
     "foreign data beside a full cluster",
     { clusterId: 8n },
@@ -64,14 +75,14 @@ test.for<
 ])("the start of %s is decided by the evidence and --rejoin", ([, changes, observation, ...expected]) => {
   const self = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: 7n, ...changes };
   const decisions = [false, true].map((rejoin) => decideRestart({ ...self, rejoin }, observation));
-  expect(decisions.map((each) => (each.type === "refuse" ? each.code : each.type))).toEqual(expected);
+  expect(decisions.map((each) => (each.type === "reject" ? each.code : each.type))).toEqual(expected);
   const isAdvised = JSON.stringify(decisions[0]).includes("set --rejoin");
   expect(isAdvised).toBe(expected[0] !== expected[1]);
 });
 
 test.for([
   ["only answers at the old address, which may be another member's now", [], "start"],
-  ["serves its own metrics, although no other member's counters show it", [3n], "refuse"],
+  ["serves its own metrics, although no other member's counters show it", [3n], "reject"],
 ] as const)(
   "a moved disk that a lagging peer does not list, and whose member %s",
   async ([, serving, expected]) => {
@@ -91,7 +102,7 @@ test.for([
         hasLeft: () => Promise.resolve(false),
         tryLock: () => Promise.resolve(undefined),
       },
-      glance: () => Promise.resolve(MEMBERS.slice(0, 2)),
+      listMembers: () => Promise.resolve(MEMBERS.slice(0, 2)),
       isServing: () => Promise.resolve(serving.length > 0),
       clock: { now: () => 0, sleep: () => Promise.resolve() },
     });
@@ -99,15 +110,15 @@ test.for([
   },
 );
 
-test("data that a signed token did not found is refused only while other machines could found a cluster", () => {
+test("data that a signed token did not found is rejected only while other machines could found a cluster", () => {
   const state = (...registrations: Member[]) =>
     ({ descriptor: { foundUntil: 100 }, registrations }) as unknown as TokenState;
-  expect(refuseIfUnused(member(3), state(member(1)), 100)).toHaveProperty(
-    "reason",
+  expect(rejectIfUnused(member(3), state(member(1)), 100)).toHaveProperty(
+    "advice",
     expect.stringContaining("quorate adopt"),
   );
-  expect(refuseIfUnused(member(3), state(member(1)), 101).type).toBe("start");
-  expect(refuseIfUnused(member(3), state(member(3, "http://old:2380")), 100).type).toBe("start");
+  expect(rejectIfUnused(member(3), state(member(1)), 101).type).toBe("start");
+  expect(rejectIfUnused(member(3), state(member(3, "http://old:2380")), 100).type).toBe("start");
 });
 
 test.for([
@@ -120,4 +131,63 @@ test.for([
   ["http://m3:2380", "http://m2:2380", "wait"],
 ])("a member that is listed at %s and advertises %s decides to %s", ([listed, advertised, expected]) => {
   expect(decideMove(member(3, advertised), [member(1), member(2), member(3, listed)]).type).toBe(expected);
+});
+
+test("a member does not update its URLs if it is a learner, is not listed, or has only reordered them", () => {
+  const moved = member(3, "http://new:2380");
+  expect(decideMove(moved, [{ ...member(3), isLearner: true }]).type).toBe("stay");
+  expect(decideMove(moved, [member(1)]).type).toBe("stay");
+  expect(
+    decideMove({ ...moved, peerUrls: ["b", "c", "a"] }, [{ ...moved, peerUrls: ["c", "a", "b"] }]).type,
+  ).toBe("stay");
+});
+
+test("a member may add a URL, but no plain one unless it has one already", () => {
+  const mixed = { ...member(3), peerUrls: ["https://m3:2380", "http://m3:2381"] };
+  expect(decideMove(mixed, [member(3, "https://m3:2380")]).type).toBe("refuse");
+  expect(decideMove(mixed, [member(3, "http://m3:2381")])).toEqual({
+    type: "update",
+    from: ["http://m3:2381"],
+  });
+  expect(decideMove(member(3), [mixed]).type).toBe("update");
+});
+
+const RETURNING = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: 7n, rejoin: false };
+
+test("a restart tells a member that has left from one that was removed", () => {
+  const without = seen(MEMBERS.slice(0, 2));
+  expect(decideRestart(RETURNING, without)).toMatchObject({ removal: "removed" });
+  expect(decideRestart({ ...RETURNING, hasLeft: true }, without)).toMatchObject({ removal: "left" });
+  expect(decideRestart({ ...RETURNING, hasLeft: true }, seen(MEMBERS)).type).toBe("start");
+});
+
+test("a learner restarts at its own address", () => {
+  expect(decideRestart(RETURNING, seen([member(1), { ...member(3), isLearner: true }])).type).toBe("start");
+});
+
+test("a spare keeps its foreign data while the cluster is full, and waits only with --rejoin", () => {
+  const spare = { ...RETURNING, clusterId: 8n, isSpare: true };
+  const full = seen(MEMBERS, [1n, 2n, 3n]);
+  expect(decideRestart({ ...spare, rejoin: true }, full)).toEqual({
+    type: "wait",
+    reason:
+      "the data belongs to cluster 7, but the join URL to cluster 8, which does not need this machine; check --data-dir and the join URL",
+  });
+  expect(decideRestart(spare, full).type).toBe("reject");
+});
+
+test("a founder is recognised by its address too, and a token without a descriptor founds nothing", () => {
+  const descriptor = { purpose: "descriptor", token: "", time: 0, size: 3, foundUntil: 100 } as const;
+  const token = { descriptor, registrations: MEMBERS };
+  expect(rejectIfUnused({ ...member(3), name: "renamed" }, token, 0).type).toBe("start");
+  expect(rejectIfUnused(member(4), token, 0)).toMatchObject({ type: "reject", code: "token_unused" });
+  expect(rejectIfUnused(member(4), { ...token, descriptor: undefined }, 0).type).toBe("start");
+});
+
+test("only a listed learner must join again after a move", () => {
+  const learner = { ...member(3), isLearner: true };
+  expect(isMovedLearner(learner, member(3, "new"))).toBe(true);
+  expect(isMovedLearner(learner, member(3))).toBe(false);
+  expect(isMovedLearner(member(3), member(3, "new"))).toBe(false);
+  expect(isMovedLearner(undefined, member(3))).toBe(false);
 });

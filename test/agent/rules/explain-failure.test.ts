@@ -1,32 +1,27 @@
 import { expect, test } from "vitest";
+import { classifyClientFailure, classifyPeerFailure } from "#agent/member/classify-failure.ts";
 import { explainFailure, hidesClientUrls } from "#agent/rules/explain-failure.ts";
+import { WrongMemberError } from "#wire/etcd/member-connection.ts";
+
+const client = (message: string, url = "https://a:2379") => classifyClientFailure(new Error(message), url);
+const peer = (message: string) => classifyPeerFailure(new Error(message, { cause: new Error(message) }));
+const MINORITY = { cause: "minority", text: "only 1 of 3 voting members answers" } as const;
 
 test.for([
-  ["http://a:2379: etcdserver: no leader", "the cluster has no leader", "lost-quorum"],
-  ["only 1 of 3 voting members answers; http://a:2379: timeout", "the cluster has no leader", "lost-quorum"],
-  ["https://a:2379: remote error: tls: bad certificate", "a certificate for the member API", "ETCDCTL_CERT"],
-  [
-    "cannot request https://a:2380/members: x509: certificate signed by unknown authority",
-    "a peer certificate",
-    "--peer-trusted-ca-file",
-  ],
-  [
-    "http://a:2380 belongs to cluster 1, not to the token's cluster 2",
-    "another cluster runs",
-    "check the join URL",
-  ],
-  [
-    "https://a:2379: unable to get local issuer certificate",
-    "a certificate for the member API",
-    "ETCDCTL_CACERT",
-  ],
-  ["http://0.0.0.0:2379: connection refused", "the members' client URLs", "--advertise-client-urls"],
-  ["cannot request http://a:2380/members: connection refused", "cannot reach the cluster", "refused"],
-] as const)("the failure %j is explained as %j, with its own remedy", ([failure, problem, remedy]) => {
-  const { message } = explainFailure(failure);
-  expect(message.startsWith(problem)).toBe(true);
-  expect(message).toContain(remedy);
-  expect(message.includes("quorum")).toBe(remedy === "lost-quorum");
+  [[client("etcdserver: no leader")], "no_leader", "lost-quorum"],
+  [[MINORITY, client("timeout")], "no_leader", "quorate status"],
+  [[MINORITY, peer("certificate has expired")], "certificate_rejected", "--peer-cert-file"],
+  [[client("remote error: tls: bad certificate")], "certificate_rejected", "ETCDCTL_CERT"],
+  [[client("unable to get local issuer certificate")], "certificate_rejected", "ETCDCTL_CACERT"],
+  [[{ cause: "other-cluster", text: "cluster 1" }], "other_cluster", "check the join URL"],
+  [[client("connection refused", "http://0.0.0.0:2379")], "wrong_address", "--advertise-client-urls"],
+  [[classifyClientFailure(new WrongMemberError("member 8"))], "wrong_address", "--advertise-client-urls"],
+  [[peer("connection refused")], "unavailable", "refused"],
+] as const)("the failures %j get the code %s, with its own remedy", ([failures, code, remedy]) => {
+  const error = explainFailure(failures);
+  expect(error.code).toBe(code);
+  expect(error.message).toContain(remedy);
+  expect(error.message.includes("quorum")).toBe(remedy === "lost-quorum");
 });
 
 test.for([
@@ -37,7 +32,19 @@ test.for([
   ["http://127.0.0.1:2380", "http://127.0.0.1:2379", false],
 ] as const)(
   "a member with the peer URL %s and the client URL %s hides from newcomers: %s",
-  ([peer, client, hides]) => {
-    expect(hidesClientUrls({ peerUrls: [peer], clientUrls: [client] })).toBe(hides);
+  ([peerUrl, clientUrl, hides]) => {
+    expect(hidesClientUrls({ peerUrls: [peerUrl], clientUrls: [clientUrl] })).toBe(hides);
   },
 );
+
+test("one reachable client URL is enough, and one reachable peer URL makes it necessary", () => {
+  const both = ["http://localhost:1", "http://10.0.0.1:1"];
+  expect(hidesClientUrls({ peerUrls: both, clientUrls: both })).toBe(false);
+  expect(hidesClientUrls({ peerUrls: both, clientUrls: ["http://localhost:1"] })).toBe(true);
+});
+
+test("an explanation shows every failure", () => {
+  expect(explainFailure([MINORITY, { cause: "unreachable", text: "timeout" }]).problem).toBe(
+    "the cluster has no leader that this machine can reach: only 1 of 3 voting members answers; timeout",
+  );
+});

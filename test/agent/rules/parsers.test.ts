@@ -1,13 +1,15 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseJoinRecord } from "#agent/rules/join-record.ts";
-import { parsePeerTraffic } from "#agent/rules/peer-traffic.ts";
+import { parseJoinRecord, parseLeft, withLeft } from "#agent/rules/join-record.ts";
+import { parseMemberMetrics, toPeerTraffic } from "#agent/rules/peer-traffic.ts";
 
 const METRICS = `etcd_network_peer_received_bytes_total{From="b"} 1.234567e+06
 etcd_network_peer_sent_failures_total{To="c"} 7
 etcd_server_id{server_id="a"} 1
 etcd_server_is_leader 1
 `;
+
+const parsePeerTraffic = (metrics: string, id: bigint) => toPeerTraffic(parseMemberMetrics(metrics, id));
 
 test("peer traffic is parsed only from metrics that carry the expected member id", () => {
   expect(parsePeerTraffic(METRICS, 0xan)).toEqual({
@@ -37,4 +39,42 @@ test("a join record with a field of the wrong type is ignored", () => {
       expect(parseJoinRecord(JSON.stringify({ ...record, [field]: [value, null] }))).toBeUndefined();
     }),
   );
+});
+
+test.for([
+  "not JSON",
+  '{"step":"add","name":"a","voters":0,"peerUrls":"a"}',
+  '{"step":"add","name":"a","voters":0,"peerUrls":["a",1]}',
+])("the join record %s is ignored", (text) => {
+  expect(parseJoinRecord(text)).toBeUndefined();
+});
+
+test("only the last 64 valid IDs are read from the list of members that have left", () => {
+  expect(withLeft("", 0xan)).toBe("a");
+  expect(parseLeft(`a 0 0b xa ax  ${"f".repeat(16)} ${"f".repeat(17)}`)).toEqual(["a", "f".repeat(16)]);
+  const ids = Array.from({ length: 65 }, (_, at) => String(at + 1));
+  expect(parseLeft(ids.join(" "))).toEqual(ids.slice(1));
+});
+
+test("a member's metrics give its role, version, size and progress", () => {
+  const page = `etcd_debugging_mvcc_current_revision 2.000000000007e+12
+etcd_mvcc_db_total_size_in_bytes 20480
+etcd_network_peer_received_bytes_total{From="0"} 120
+etcd_server_has_leader 1
+etcd_server_id{server_id="a"} 1
+etcd_server_is_leader 0
+etcd_server_version{server_version="3.6.0-rc.1"} 1
+etcd_server_proposals_applied_total 9
+`;
+  expect(parseMemberMetrics(page, 0xan)).toEqual({
+    role: "follower",
+    version: "3.6.0-rc.1",
+    dbBytes: 20_480,
+    revision: 2e12 + 7,
+    appliedIndex: 9,
+    traffic: { receivedBytes: {}, sendFailures: {} },
+  });
+  expect(parsePeerTraffic(page, 0xan)?.isLeader).toBe(false);
+  expect(parseMemberMetrics(page.replace("has_leader 1", "has_leader 0"), 0xan)?.role).toBe("no-leader");
+  expect(parseMemberMetrics(page.replace("20480", "1e99"), 0xan)?.dbBytes).toBeUndefined();
 });

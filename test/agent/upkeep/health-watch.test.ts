@@ -3,21 +3,17 @@ import { type HealthPort, HealthWatch } from "#agent/upkeep/health-watch.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
 
 test.for([
-  [2, true],
-  [3, undefined],
-] as const)(
-  "without metrics, %i answering voters of four mean a lost quorum: %s",
-  async ([count, isOutage]) => {
-    const members = [1, 2, 3, 4].map((n) => member(n));
-    const seen = members.map(({ id }, at) => ({
-      id,
-      answers: at < count,
-      serves: false,
-      hasLeader: undefined,
-    }));
-    const port = { id: "a1", clusterId: "c1", look: () => Promise.resolve(seen), date: () => 0 };
-    const watch = new HealthWatch(port as unknown as HealthPort);
-    watch.advance(60_000);
-    expect((await watch.outage({ members }))?.isOutage).toBe(isOutage);
-  },
-);
+  ["no-leader down down down", true],
+  ["no-leader has-leader down down", undefined],
+  ["starting answers answers down", true],
+  ["starting answers answers answers", undefined],
+  ["answers down down down", undefined],
+  ["down down down down", undefined],
+] as const)("the first of the members %j has evidence of a lost quorum: %s", async ([results, isOutage]) => {
+  const members = [1, 2, 3, 4].map((n) => member(n));
+  const seen = members.map(({ id }, at) => ({ id, result: results.split(" ")[at] }));
+  const port = { id: "a1", clusterId: "c1", check: () => Promise.resolve(seen), date: () => 0 };
+  const watch = new HealthWatch(port as unknown as HealthPort);
+  watch.advance(60_000);
+  expect((await watch.outage({ members }))?.isOutage).toBe(isOutage);
+});

@@ -1,5 +1,5 @@
 /** Reporters against a service that the test controls, with time that passes only in their sleeps. */
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
@@ -8,43 +8,10 @@ import { REPORT_FILE, reportMemory } from "#agent/token/report-memory.ts";
 import { keepReporting } from "#agent/upkeep/keep-reporting.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import type { ClusterView } from "#client/signed/next-report.ts";
-import { type Verified, type VerifiedState, verifyAs } from "#client/signed/verify-state.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { type Envelope, isNewer, type Report } from "#wire/signed/messages.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-
-class Service {
-  readonly key = new TokenKey();
-  readonly accepted: Verified<Report>[] = [];
-  /** Undefined makes the token unknown. */
-  report: Verified<Report> | undefined;
-  failure: Error | undefined;
-  postFailure: Error | undefined;
-  isReportDue = false;
-  retryAfterMs = 0;
-  reads = 0;
-
-  read(): Promise<VerifiedState> {
-    this.reads++;
-    const { report, isReportDue, failure } = this;
-    if (failure !== undefined || report === undefined)
-      return Promise.reject(failure ?? new RefusedError("token_unknown", "unknown"));
-    return Promise.resolve({ descriptor: undefined, registrations: [], report, isReportDue });
-  }
-
-  post(message: Unsigned | Envelope): Promise<VerifiedState> {
-    const report = verifyAs("report", this.key.token, "key" in message ? message : this.key.sign(message));
-    if (this.postFailure !== undefined || !isNewer(report, this.report))
-      return Promise.reject(this.postFailure ?? new RefusedError("report_stale", "stale"));
-    this.accepted.push(report);
-    [this.report, this.isReportDue] = [report, false];
-    return Promise.resolve({ descriptor: undefined, registrations: [], report });
-  }
-
-  checkClock(): void {}
-}
+import { FakeService } from "./fake-service.ts";
 
 function viewOf(ids: string, isLeader = true, clusterId = "c1"): ClusterView {
   const members = Array.from(ids, (id) => ({
@@ -57,13 +24,13 @@ function viewOf(ids: string, isLeader = true, clusterId = "c1"): ClusterView {
   return { clusterId, members, isLeader };
 }
 
-function adopt(token: Service, view: ClusterView, supersedes = false): Promise<unknown> {
+function adopt(token: FakeService, view: ClusterView, supersedes = false): Promise<unknown> {
   return adoptCluster({ token, readCluster: () => Promise.resolve(view) }, { supersedes, label: "team-a" });
 }
 
 /** Starts a reporter for a token of the cluster "abc", and lets it finish its first round. */
-async function start(isLeader = true, given?: Service, directory?: string) {
-  const token = given ?? new Service();
+async function start(isLeader = true, given?: FakeService, directory?: string) {
+  const token = given ?? new FakeService();
   if (given === undefined) await adopt(token, viewOf("abc"));
   const [lines, reportLines]: [string[], string[]] = [[], []];
   let asleep = Promise.withResolvers<{ ms: number; wake: () => void }>();
@@ -71,6 +38,7 @@ async function start(isLeader = true, given?: Service, directory?: string) {
     token,
     lines,
     reportLines,
+    date: Date.now,
     view: viewOf("abc", isLeader) as ClusterView | Error,
     memory: reportMemory(token.key.token, directory),
     readCluster: () =>
@@ -94,7 +62,7 @@ async function start(isLeader = true, given?: Service, directory?: string) {
   return member;
 }
 
-const namesIn = ({ report }: Service) => report?.members.map(({ name }) => name).join("");
+const namesIn = ({ report }: FakeService) => report?.members.map(({ name }) => name).join("");
 
 test("a quiet cluster only reads its token, until the service asks for a report", async () => {
   const { token, pass } = await start();
@@ -242,7 +210,7 @@ test("a reporter that loses against another reads the members again", async () =
     if (views.length === 2) await adopt(token, viewOf("abe"));
     return views.shift() ?? viewOf("");
   };
-  expect(await reportCluster({ token, memory, readCluster })).toBe("current");
+  expect(await reportCluster({ token, memory, readCluster, date: Date.now })).toBe("current");
   expect(namesIn(token)).toBe("abe");
 });
 
@@ -250,9 +218,19 @@ test("a damaged or unwritable report file does not stop the reports", async () =
   const directory = temporaryFolder();
   writeFileSync(join(directory, REPORT_FILE), "{");
   expect((await start(true, undefined, directory)).lines).toEqual([]);
-  const member = await start(true, undefined, join(directory, "missing"));
+  const member = await start(true, undefined, join(directory, REPORT_FILE));
   member.view = viewOf("abd");
   await member.pass(10);
   expect(namesIn(member.token)).toBe("abd");
   expect(member.lines[0]).toContain("cannot keep the token's report");
+});
+
+test("a memory creates its folder, unless it is read-only", async () => {
+  const { token } = await start();
+  const folder = join(temporaryFolder(), "agent");
+  const openReadOnly = () => reportMemory(token.key.token, folder, { isReadOnly: true });
+  openReadOnly().keep(token.report);
+  expect(existsSync(folder)).toBe(false);
+  reportMemory(token.key.token, folder).keep(token.report);
+  expect(openReadOnly().report).toEqual(token.report);
 });

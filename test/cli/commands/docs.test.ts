@@ -4,7 +4,13 @@ import { DOCUMENTS } from "#wire/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
   const text = await pageText("cluster/replace", "run-under-systemd");
-  expect(text.match(/^#+ .*/gm)).toEqual(["## Run under systemd", "# join.conf", "# join.env"]);
+  expect(text.match(/^#+ .*/gm)).toEqual([
+    "## Run under systemd",
+    "# join.conf",
+    "# join.env",
+    "### With quorate's own server",
+    "# node.env",
+  ]);
 });
 
 test("the index has a command for every page", async () => {

@@ -14,13 +14,14 @@ const rowOf = (problem: string): string => {
     registered: 1,
     created_at: "1970-01-01",
     problem,
+    advice: "give each member a unique --name",
   };
   return listText([token as TokenSummary], 0).split("\n")[1] ?? "";
 };
 
 test("the token list shows the cause of a refusal without its remedy, and cuts a long cause", () => {
   const cause = 'refused 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
-  expect(rowOf(`${cause}; give each member a unique --name`).endsWith(cause)).toBe(true);
+  expect(rowOf(cause).endsWith(cause)).toBe(true);
   expect(rowOf("x".repeat(1000))).toMatch(/ x{100}…$/);
 });
 

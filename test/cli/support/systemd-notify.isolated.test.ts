@@ -38,6 +38,18 @@ test("systemd-notify receives the state and our PID", async () => {
   ]);
 });
 
+test("an agent's child reports readiness for the agent, and does not report its own stop", async () => {
+  const { program, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
+  const daemon = new SystemdNotifier(
+    { NOTIFY_SOCKET: "/run/s", MAINPID: "7", PATH: process.env["PATH"] },
+    logger,
+    program,
+  );
+  await daemon.notify("READY=1");
+  await daemon.notify("STOPPING=1");
+  expect(readFileSync(join(folder, "called"), "utf8")).toBe("--pid=7 READY=1\n");
+});
+
 test.each([
   ["fails with a message", 'echo "No notification socket" >&2; exit 1', "No notification socket"],
   ["fails silently", "exit 3", "Command failed"],

@@ -8,9 +8,9 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
 import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
-import type { Health, Report } from "#wire/signed/messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
-import { checked, down, member } from "../support/signed-messages.ts";
+import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#wire/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { announcement, checked, descriptor, down, member, registration } from "../support/signed-messages.ts";
 import { connectionFrom, form, openHarness } from "./harness.ts";
 
 const KEY = "a".repeat(16);
@@ -29,18 +29,17 @@ async function open() {
       if (lookup.type !== "live") throw new Error("the token is gone");
       return lookup;
     };
+    const post = async (message: Unsigned) => {
+      const request = { method: "POST", body: JSON.stringify(key.sign(message)) };
+      const response = await app.request(`/${key.token}?signed`, request, connectionFrom("10.0.0.1"));
+      expect(response.status).toBe(200);
+      return Number(response.headers.get("x-etcd-index"));
+    };
     return {
       path: `/${key.token}`,
-      report: async (health: Partial<Health> = {}, more: Partial<Report> = {}) => {
-        const body = JSON.stringify(key.sign({ ...checked(clock.now, ++sequence, health), label, ...more }));
-        const response = await app.request(
-          `/${key.token}?signed`,
-          { method: "POST", body },
-          connectionFrom("10.0.0.1"),
-        );
-        expect(response.status).toBe(200);
-        return Number(response.headers.get("x-etcd-index"));
-      },
+      post,
+      report: (health: Partial<Health> = {}, more: Partial<Report> = {}) =>
+        post({ ...checked(clock.now, ++sequence, health), label, ...more }),
       targets: async (service: string) =>
         clusterRecords((await found()).cluster, {
           origin: "z",
@@ -60,6 +59,7 @@ async function open() {
     pass,
     cluster,
     clock,
+    discovery,
     json: async (path: string) => JSON.parse(await text(path, { Authorization: `Bearer ${KEY}` })) as unknown,
     console: (path: string) => text(`/admin/${path}`, { cookie }),
     counts: async () =>
@@ -136,4 +136,60 @@ test("client records omit unhealthy members unless none is left, and only a chan
   expect(await targets("_etcd-client")).toBe("m1.z,m2.z");
   await report(down(2), { members: members.with(1, member(2, { clientUrls: ["https://10.0.0.2:1"] })) });
   expect([await targets("_etcd-client"), await targets("_etcd-client-ssl")]).toEqual(["m1.z", "m2.z"]);
+});
+
+test("a cluster that has never been able to report is degraded with the reason, and does not expire meanwhile", async () => {
+  const { cluster, clock, json, text, console, pass } = await open();
+  const { path, post } = cluster("prod");
+  await post(descriptor(clock.now, { size: 1 }));
+  await post(registration(clock.now, 1));
+  const { expires_at: expiry } = (await json(`${path}?status`)) as { expires_at: string };
+  clock.now = Date.parse(expiry) - 1;
+  await post(announcement(clock.now, 1, "cannot-report"));
+  pass(120_000);
+  expect(await json(`${path}?status`)).toMatchObject({
+    health: "degraded",
+    summary: "1 of 1 member registered, but the cluster has not reported",
+    problems: ["m1 cannot report: the <reason>", "no member has reported the cluster's health"],
+    announcements: [{ name: "m1", peer_urls: ["http://10.0.0.1:2380"], kind: "cannot-report" }],
+  });
+  const link = /token\?id=\w+/.exec(await console("list?filter=attention"))?.[0] ?? "";
+  for (const page of [await text(path, { accept: "text/html" }), await console(link)]) {
+    expect(page).toMatch(/egraded[^]*Announced machines.*m1.*10\.0\.0\.1.*the &lt;reason&gt;.*2 minutes ago/);
+    expect(page).not.toMatch(/Complete|<reason>/);
+  }
+  pass(ANNOUNCEMENT_TTL_MS);
+  expect(await json(`${path}?status`)).toMatchObject({ health: "silent", announcements: [] });
+});
+
+test.for([
+  ["waiting", "healthy", 0],
+  ["other-cluster", "healthy", 0],
+  ["no-quorum", "degraded", 1],
+  ["lost-writes", "degraded", 1],
+  ["split", "split", 1],
+] as const)(
+  "a healthy cluster with a %s announcement is shown as %s until that expires",
+  async ([kind, word, degraded]) => {
+    const { cluster, clock, discovery, text, pass } = await open();
+    const { path, post, report } = cluster("prod");
+    await report();
+    await post(announcement(clock.now, 4, kind));
+    expect(await text(path, { accept: "text/html" })).toContain(`The cluster is ${word}`);
+    await expect.poll(() => discovery.health).toEqual({ healthy: 1 - degraded, degraded, silent: 0 });
+    pass(ANNOUNCEMENT_TTL_MS);
+    expect(await text(path, { accept: "text/html" })).toContain("The cluster is healthy");
+    expect(discovery.health).toEqual({ healthy: 1, degraded: 0, silent: 0 });
+  },
+);
+
+test("a member with a silent agent degrades the cluster, but stays in DNS", async () => {
+  const { cluster, json } = await open();
+  const { path, report, targets } = cluster("prod");
+  await report({ members: down().members.map((each) => ({ ...each, isAgentSilent: each.id === "a2" })) });
+  expect(await json(`${path}?status`)).toMatchObject({
+    health: "degraded",
+    problems: ["m2 runs without its agent, or the agent's port is blocked"],
+  });
+  expect(await targets("_etcd-client")).toBe("m1.z,m2.z,m3.z");
 });

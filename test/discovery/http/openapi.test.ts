@@ -7,7 +7,7 @@ import { bearer } from "#client/http/token-service.ts";
 import { must } from "#lib/assert.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { descriptor, registration, report } from "../support/signed-messages.ts";
+import { announcement, descriptor, registration, report } from "../support/signed-messages.ts";
 import { connectionFrom, form, type HarnessOptions, openHarness } from "./harness.ts";
 
 type Content = Record<string, { schema: { properties?: object } }>;
@@ -111,7 +111,12 @@ test("every described operation succeeds as described, and reads exactly its des
   }
   const key = new TokenKey();
   const signed = { token: key.token };
-  for (const message of [descriptor(clock.now), registration(clock.now, 1), report(clock.now, 1)]) {
+  for (const message of [
+    descriptor(clock.now),
+    registration(clock.now, 1),
+    report(clock.now, 1),
+    announcement(clock.now, 2),
+  ]) {
     await send(200, "POST /{token}?signed", signed, { body: JSON.stringify(key.sign(message)) });
     for (const query of ["signed", "status"]) await send(200, `GET /{token}?${query}`, signed);
   }

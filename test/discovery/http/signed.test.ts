@@ -149,10 +149,10 @@ test("a stranger cannot delete a token by posting to the URL of a token of their
   expect([response.status, (await read()).status]).toEqual([403, 200]);
 });
 
-test("replayed and delayed reports do not roll the member list back, whatever their time", async () => {
+test("replayed and delayed reports do not roll the member list back, even with a later time", async () => {
   const { send, status, now } = await open();
   await send(descriptor(now));
-  const newer = report(0, 3, { members: [member(2)] });
+  const newer = report(now - CLOCK_SKEW_MAX_MS, 3, { members: [member(2)] });
   expect((await Promise.all([send(newer), send(newer)])).toSorted((a, b) => a - b)).toEqual([200, 409]);
   expect(await send(report(now, 2))).toBe(409);
   expect(await status()).toMatchObject({ state: "complete", members: [{ name: "m2" }] });
@@ -334,9 +334,11 @@ test("the page of a signed token offers only quorate's commands, at every stage"
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)]) {
     expect(await send(message)).toBe(200);
     expect(await page()).toMatch(
-      /quorate join --discovery "\$JOIN_URL" -- etcd --name[^]*quorate node --name/,
+      /quorate join --discovery "\$JOIN_URL" -- etcd --name[^]*join --discovery "\$JOIN_URL" -- quorate node --name/,
     );
-    expect(await page()).not.toMatch(/(?<!-- )etcd --|--discovery(?:-| [^"])|-X DELETE|\/new/);
+    expect(await page()).not.toMatch(
+      /(?<!-- )(?:etcd|quorate node) --|--discovery(?:-| [^"])|-X DELETE|\/new/,
+    );
   }
 });
 
@@ -383,41 +385,4 @@ test("the page, the admin list and DNS show the members of the latest report", a
     "_etcd-client-ssl._tcp.z": [{ target: "a2-client.z", port: 443 }],
     "a2-client.z": ["10.9.0.2"],
   });
-});
-
-test("the service relays the newest messages of a recovery, until a report of the next generation", async () => {
-  const { key, post, send, read, now } = await open();
-  const call = (time: number): Envelope => key.sign({ purpose: "rollCall", time });
-  const offer = (machine: string, time = now): Envelope =>
-    key.sign({ purpose: "offer", time, call: now, machine, name: "m", generation: 1, state: "ready" });
-  const order = key.sign({
-    purpose: "order",
-    time: now,
-    call: now,
-    machine: "a",
-    generation: 2,
-    revision: 1,
-    replaces: [],
-  });
-  expect([await send(call(now)), await send(report(now, 1)), await send(call(now - LONG_AGO_MS))]).toEqual([
-    404, 200, 400,
-  ]);
-  for (const each of [call(now), offer("a"), offer("a", now + 1), offer("a"), order, call(now - 1)])
-    await send(each);
-  expect((await read()).recovery).toEqual([call(now), offer("a", now + 1), order]);
-  for (let machine = 1; machine < 30; machine++) await send(offer(`${machine}`));
-  expect((await post(offer("b"))).cause).toContain("30 machines have answered");
-  expect((await post(call(now + 1))).recovery).toEqual([order, call(now + 1)]);
-  expect((await post(report(now, 2))).recovery).toHaveLength(2);
-  expect((await post(report(now, 1, { generation: 2 }))).recovery).toBeUndefined();
-});
-
-test("a stranger cannot fill a roll call with the offers to an earlier one", async () => {
-  const { key, send, now } = await open();
-  const offer = (machine: string, call: number): Envelope =>
-    key.sign({ purpose: "offer", time: now, call, machine, name: "m", generation: 1, state: "ready" });
-  await send(report(now, 1));
-  await send({ purpose: "rollCall", time: now });
-  for (let machine = 0; machine < 30; machine++) await send(offer(`${machine}`, now - 1));
-  expect(await send(offer("a", now))).toBe(200);
 });

@@ -13,11 +13,12 @@ import {
 import { warningsOf } from "#discovery/rules/warnings.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
 import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
-import { CLOCK_SKEW_MAX_MS, RECOVERY_VALID_MS } from "#wire/signed/messages.ts";
+import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
 import { HOUR_MS, NOW, refusalOf, rules } from "../support/make.ts";
 import {
+  announcement,
   checked,
   DAY_MS,
   descriptor,
@@ -59,10 +60,6 @@ class SignedToken {
   }
 }
 
-const offer = (machine: string, call = NOW): Unsigned => {
-  return { purpose: "offer", time: NOW, call, machine, name: "m", generation: 1, state: "ready" };
-};
-
 test("only a change of the members, the size or the healthy members uses an index", () => {
   const token = new SignedToken();
   const messages = [
@@ -74,7 +71,7 @@ test("only a change of the members, the size or the healthy members uses an inde
     checked(NOW, 3, down(2)),
     { ...checked(NOW, 4, down(2)), size: 5 },
     report(NOW, 5, { size: 5 }),
-    { purpose: "rollCall", time: NOW },
+    announcement(NOW, 1),
     { purpose: "deletion", time: NOW },
   ] as const;
   expect(messages.map((each) => token.send(each).events ?? 0)).toEqual([1, 1, 0, 1, 0, 1, 1, 1, 0, 1]);
@@ -134,42 +131,47 @@ test("the registrations of one token are limited in their total length", () => {
 
 test("a replay changes nothing, so it costs no write", () => {
   const token = new SignedToken();
-  for (const message of [
-    descriptor(NOW),
-    registration(NOW, 1),
-    { purpose: "rollCall", time: NOW } as const,
-    offer("a"),
-  ])
+  for (const message of [descriptor(NOW), registration(NOW, 1), announcement(NOW, 1)])
     expect(token.send(message).state).toBe(token.send(message).state);
 });
 
-test("a report of the same generation drops the messages of a recovery that are no longer valid", () => {
+test("a report drops the announcements that have expired", () => {
+  const token = new SignedToken();
+  for (const message of [report(NOW, 1), announcement(NOW, 1), announcement(NOW + 1, 2)]) token.send(message);
+  token.now += ANNOUNCEMENT_TTL_MS;
+  token.send(report(token.now, 2));
+  expect(token.cluster.signed?.announcements).toMatchObject([{ message: expect.stringContaining("m2") }]);
+});
+
+test("a crowd of waiting spares leaves half of the slots to members without a quorum", () => {
   const token = new SignedToken();
   token.send(report(NOW, 1));
-  for (const message of [{ purpose: "rollCall", time: NOW + 1 } as const, offer("a", NOW + 1)])
-    token.send(message);
-  token.now += RECOVERY_VALID_MS;
-  token.send(report(token.now, 2));
-  expect(token.cluster.signed?.recovery).toEqual([
-    expect.objectContaining({ message: expect.stringContaining("rollCall") }),
+  for (const n of [11, 12, 13, 14, 15]) token.send(announcement(NOW, n));
+  expect(token.reject(announcement(NOW, 16))).toBe("too_many_members");
+  for (const n of [1, 2, 3, 4, 5]) token.send(announcement(NOW, n, "no-quorum"));
+  expect(token.reject(announcement(NOW, 6, "no-quorum"))).toBe("too_many_members");
+  for (const n of [1, 15]) token.send(announcement(NOW + 1, n));
+  expect(token.reject(announcement(NOW + 2, 1))).toBe("too_many_members");
+  expect(token.cluster.signed?.announcements).toHaveLength(10);
+});
+
+test("an announcement that is old, postdated or long is rejected", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  const padded = { ...announcement(NOW, 1), padding: "x".repeat(2048) };
+  const messages = [announcement(NOW - ANNOUNCEMENT_TTL_MS, 1), announcement(NOW + 60_001, 1), padded];
+  expect(messages.map((each) => token.reject(each))).toEqual([
+    "wrong_clock",
+    "wrong_clock",
+    "value_malformed",
   ]);
 });
 
-test("a full roll call still takes an order", () => {
+test("a machine that floods its token with announcements pays for them", () => {
   const token = new SignedToken();
   token.send(report(NOW, 1));
-  for (let machine = 1; machine <= 30; machine++) token.send(offer(String(machine)));
-  expect(token.reject(offer("f"))).toBe("too_many_members");
-  token.send({
-    purpose: "order",
-    time: NOW,
-    call: NOW,
-    machine: "1",
-    generation: 2,
-    revision: 1,
-    replaces: [],
-  });
-  expect(token.cluster.signed?.recovery).toHaveLength(31);
+  const outcomes = Array.from({ length: 30 }, (_, ms) => token.send(announcement(NOW + ms, 1)));
+  expect(outcomes.filter(({ usesSpareRoom }) => usesSpareRoom)).toHaveLength(20);
 });
 
 test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { openRefusals, refusedRegistration, withRefusal } from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
@@ -50,9 +51,9 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
 
 test("a recorded refusal has long text truncated and control characters replaced", () => {
   const hostile = request(1, { value: `\u001b${"n".repeat(9000)}=x` });
-  expect([refusedRegistration(hostile, "r".repeat(9000), NOW)]).toMatchObject([
-    { name: `\uFFFD${"n".repeat(254)}…`, reason: `${"r".repeat(1000)}…` },
-  ]);
+  expect([
+    refusedRegistration(hostile, new RefusedError("value_malformed", "r".repeat(9000)), NOW),
+  ]).toMatchObject([{ name: `\uFFFD${"n".repeat(254)}…`, reason: `${"r".repeat(1000)}…` }]);
 });
 
 const refusedAt = (ms: number, name = "m1", address = "10.0.0.1", reason = "first") => {

@@ -56,8 +56,16 @@ test.for<[string, Cluster, string[]]>([
   ],
   ["a long signed registration", withSigned(JOINED, { registrations: [envelope(5000)] }), [addressOf(1)]],
   ["a long report", withSigned(ONE, { report: envelope(5000), reportedFrom: STRANGER }), [STRANGER]],
-  ["a recovery", withSigned(ONE, { recovery: [envelope(1)], reportedFrom: STRANGER }), [STRANGER]],
-  ["a recovery before any report", withSigned(ONE, { recovery: [envelope(1)] }), []],
+  [
+    "ordinary announcements",
+    withSigned(ONE, { announcements: [envelope(700), envelope(2000)], reportedFrom: STRANGER }),
+    [],
+  ],
+  [
+    "announcements beyond their room",
+    withSigned(ONE, { announcements: [envelope(7000)], reportedFrom: STRANGER }),
+    [STRANGER],
+  ],
 ])("the charges for a token with %s cover its size, and go to the right payers", ([, cluster, others]) => {
   const charges = listCharges(cluster);
   expect(Object.keys(charges)).toEqual([CREATOR, ...others]);
@@ -105,7 +113,10 @@ test.for<[string, Cluster, number]>([
 ])(
   "in a store with history, the creator of %s pays for the versions still to come",
   ([, cluster, versions]) => {
-    expect(listCharges(cluster, true)[CREATOR]).toBe((1 + versions) * prepaidBytes(cluster));
+    const announcementRoom = cluster.signed === undefined ? 0 : 18 * 1024;
+    expect(listCharges(cluster, true)[CREATOR]).toBe(
+      (1 + versions) * prepaidBytes(cluster) + announcementRoom,
+    );
   },
 );
 

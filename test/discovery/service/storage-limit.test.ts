@@ -12,7 +12,15 @@ import { openTestRegistry } from "#test/support/test-store.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, longValueOf, NOW, request } from "../support/make.ts";
-import { descriptor, down, health, member, registration, report } from "../support/signed-messages.ts";
+import {
+  announcement,
+  descriptor,
+  down,
+  health,
+  member,
+  registration,
+  report,
+} from "../support/signed-messages.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
@@ -91,7 +99,7 @@ test("concurrent requests cannot overdraw a share", async () => {
   expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
 });
 
-test("in a full registry, existing tokens complete, report and can be deleted, even from a hostile address", async () => {
+test("in a full registry, existing tokens complete, report, announce and can be deleted, even from a hostile address", async () => {
   const { discovery, clock } = await open({ storageBytesMax: MIB });
   const key = new TokenKey();
   await send(discovery, key, descriptor(NOW));
@@ -111,6 +119,8 @@ test("in a full registry, existing tokens complete, report and can be deleted, e
   const members = [1, 2, 3].map((n) => member(n));
   for (let hour = 0; hour < 6; hour++, clock.now += HOUR_MS)
     await send(discovery, key, report(clock.now, hour + 1, { members }));
+  for (let round = 0; round < 3; round++, clock.now += 120_000)
+    for (let n = 1; n <= 10; n++) await send(discovery, key, announcement(clock.now, n, "no-quorum"));
   await discovery.retire(token, caller);
   await send(discovery, key, { purpose: "deletion", time: clock.now });
 });

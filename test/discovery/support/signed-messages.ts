@@ -1,6 +1,7 @@
 /** Messages for a signed token, with defaults. */
 import { generateKeyPairSync, sign } from "node:crypto";
 import type {
+  Announcement,
   Descriptor,
   Envelope,
   Health,
@@ -29,6 +30,15 @@ export function registration(
 export function report(time: number, sequence: number, more: Partial<Report> = {}): Unsigned<Report> {
   const members = [member(1)];
   return { purpose: "report", time, size: 3, clusterId: "c1", generation: 1, sequence, members, ...more };
+}
+
+export function announcement(
+  time: number,
+  n: number,
+  kind: Announcement["kind"] = "waiting",
+): Unsigned<Announcement> {
+  const { name, peerUrls } = member(n);
+  return { purpose: "announcement", time, name, peerUrls, agentPort: 2384, kind, reason: "the <reason>" };
 }
 
 export function member(n: number, more: Partial<ReportedMember> = {}): ReportedMember {

@@ -16,7 +16,7 @@ import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "./make.ts";
-import { descriptor, registration, report } from "./signed-messages.ts";
+import { announcement, descriptor, registration, report } from "./signed-messages.ts";
 
 /** A place for a registry, empty at first. */
 export interface Place {
@@ -126,7 +126,13 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
 
     test("keeps every message of a signed token across restarts", async () => {
       const [key, caller] = [new TokenKey(), { from: "10.0.0.1" }];
-      const messages = [descriptor(NOW), registration(NOW, 1), registration(NOW + 1, 1), report(NOW, 1)];
+      const messages = [
+        descriptor(NOW),
+        registration(NOW, 1),
+        registration(NOW + 1, 1),
+        announcement(NOW, 1, "cannot-report"),
+        report(NOW, 1),
+      ];
       let cluster: Cluster | undefined;
       for (const [at, message] of messages.entries()) {
         const signed = { ...verifyMessage(key.token, key.sign(message)), ...caller, creator: () => caller };

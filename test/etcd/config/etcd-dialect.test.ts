@@ -36,7 +36,9 @@ describe("the command line", () => {
     expect(parse("--pre-vote")).toEqual(new Map([["pre-vote", true]]));
     expect(parse("--pre-vote=false")).toEqual(new Map([["pre-vote", false]]));
     expect(() => parse("--pre-vote", "false")).toThrow(
-      new RefusedError("not_a_flag", "'false' is not a valid flag; write a boolean flag as --NAME=false"),
+      new RefusedError("not_a_flag", "'false' is not a valid flag", {
+        advice: "write a boolean flag as --NAME=false",
+      }),
     );
   });
 

@@ -332,19 +332,13 @@ test("--v2-deprecation=not-yet is rejected from --cluster-version 3.6 on, unless
 });
 
 test("a node reads the QUORATE_ variables of the flags that etcd lacks, unless something else sets the flag", () => {
-  const discovery = `http://service/${"a".repeat(48)}`;
-  const environment = { QUORATE_REPLACE_AFTER: "7s", QUORATE_JOIN_ONLY: "true" };
-  const expected = { replaceAfterMs: 7000, joinOnly: true };
-  expect(read([`--discovery=${discovery}`], environment).config).toMatchObject(expected);
-  expect(read([`--config-file=${file(`discovery: ${discovery}`)}`], environment).config).toMatchObject(
-    expected,
-  );
-  const overridden = read([`--discovery=${discovery}`, "--join-only=false"], {
-    ...environment,
-    ETCD_REPLACE_AFTER: "9s",
-  });
-  expect(overridden.config).toMatchObject({ replaceAfterMs: 9000, joinOnly: false });
-  expect(() => read([], { QUORATE_REPLACE_AFTER: "soon" })).toThrow('"soon" for QUORATE_REPLACE_AFTER');
+  const environment = { QUORATE_CLUSTER_VERSION: "3.6", QUORATE_UI_WRITE: "true" };
+  const expected = { pinnedVersion: "3.6", uiWrite: true };
+  expect(read([], environment).config).toMatchObject(expected);
+  expect(read([`--config-file=${file("name: a")}`], environment).config).toMatchObject(expected);
+  const overridden = read(["--ui-write=false"], { ...environment, ETCD_CLUSTER_VERSION: "3.5" });
+  expect(overridden.config).toMatchObject({ pinnedVersion: "3.5", uiWrite: false });
+  expect(() => read([], { QUORATE_UI_WRITE: "soon" })).toThrow('"soon" for QUORATE_UI_WRITE');
 });
 
 test("a node warns of the variables that only quorate join reads", () => {

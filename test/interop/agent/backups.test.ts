@@ -1,37 +1,22 @@
-/** Members back up to a real S3 server, and etcd's own tools restore the result. */
+/** A real S3 server as a destination, and a member's failed backups. test/system/recovery restores backups. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { checkDestination } from "#test/agent/backup/destination-contract.ts";
-import {
-  both,
-  type EtcdBinaries,
-  etcd35,
-  etcd36,
-  etcd37,
-  etcdutl,
-  findProgram,
-  QUORATE,
-} from "#test/support/lab/binaries.ts";
-import { allHealthy, allReady, etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { startMember } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { freePort } from "#test/support/ports.ts";
-import { asNode, reported, underJoin } from "./under-join.ts";
+import { asNode, reported } from "./under-join.ts";
 
 const SAVED = /saved a backup/;
-
-/** Prefers the etcdutl that came with this etcd. */
-function utilityOf({ etcd }: EtcdBinaries, other: string): string {
-  const own = findProgram("etcdutl", [dirname(etcd)]);
-  return own.type === "found" ? own.value : other;
-}
 
 /** Imitates the instance metadata service of EC2. @returns the variables that leave a client with only these credentials. */
 async function asInstance(lab: Lab, { env }: S3Server): Promise<Record<string, string>> {
@@ -53,57 +38,6 @@ async function asInstance(lab: Lab, { env }: S3Server): Promise<Record<string, s
     AWS_EC2_METADATA_SERVICE_ENDPOINT: endpoint,
   };
 }
-
-/** `quorate join` reads the first spelling, and `quorate node` the second. */
-function settings(prefix: "QUORATE" | "ETCD", to: string): Record<string, string> {
-  return { [`${prefix}_BACKUP_TO`]: to, [`${prefix}_BACKUP_INTERVAL`]: "1s", [`${prefix}_BACKUP_KEEP`]: "3" };
-}
-
-test.for([
-  ["3.5", etcd35],
-  ["3.6", etcd36],
-  ["3.7", etcd37],
-] as const)(
-  "etcd %s backs up to S3, also after a member's death, and etcdutl restores the backup",
-  async ([, found], context) => {
-    const [lab, [[etcd, utility], weed]] = openLab(context, both(both(found, etcdutl), seaweedfs));
-    const [service, s3] = await Promise.all([Quorate.start(lab), startS3(lab, weed)]);
-    const [joinUrl, to] = [await service.newSignedToken(), `${s3.bucket}/etcd/`];
-    const env = { ...s3.env, ...settings("QUORATE", to) };
-    const members = await Promise.all(
-      ["a", "b", "c"].map((name) => startMember(lab, underJoin(etcd, joinUrl), { name, flags: [], env })),
-    );
-    await allReady(members);
-    const first = await Promise.any(members.map((it) => it.program.says(SAVED).then(() => it)));
-    await reported(joinUrl, "a", "b", "c");
-    await first.program.stop("SIGKILL");
-
-    const survivors = members.filter((it) => it !== first);
-    await allHealthy(survivors);
-    const urls = survivors.map(({ clientUrl }) => clientUrl);
-    const put = await etcdctl(lab, etcd, urls, "3", "put", "key", "after the death", "-w", "json");
-    const { revision } = (JSON.parse(put) as { header: { revision: number } }).header;
-    const backup = (...args: string[]): Promise<string> =>
-      lab.ok(QUORATE, ["backup", "--from", to, "--discovery", joinUrl, ...args], { env: s3.env });
-    const newest = /^TIME +SIZE +GENERATION +REVISION\n20\S+Z +\S+ \w+ +1 +(\d+)$/m;
-    await eventually(
-      "a backup has the write",
-      async () => Number(newest.exec(await backup())?.[1]) >= revision || undefined,
-      SLOW_POLL_MS,
-    );
-    // Retention would otherwise remove the backup between its listing and its download.
-    for (const { program } of members) await program.stop("SIGKILL");
-
-    const [file, dataDir] = [join(lab.dir, "snapshot.db"), join(lab.dir, "restored")];
-    expect(await backup(file)).toMatch(/^Backup of 20\S+Z saved at /);
-    await lab.ok(utilityOf(etcd, utility), ["snapshot", "restore", file, "--data-dir", dataDir]);
-    const restored = await startMember(lab, etcd, { name: "default", dataDir, flags: [] });
-    await restored.program.says(READY);
-    expect(await etcdctl(lab, etcd, [restored.clientUrl], "3", "get", "", "--prefix")).toBe(
-      "key\nafter the death",
-    );
-  },
-);
 
 test("a bucket takes files in parts, keeps nothing of a failed upload, and holds the encrypted registry", async (context) => {
   const [lab, weed] = openLab(context, seaweedfs);
@@ -144,7 +78,7 @@ test("a node's failed backup shows in the report without its path, and a full da
   const node = await startMember(lab, asNode(etcd, joinUrl), {
     name: "a",
     flags: [],
-    env: settings("ETCD", to),
+    env: { QUORATE_BACKUP_TO: to, QUORATE_BACKUP_INTERVAL: "2s" },
   });
   await node.program.says(/the backup failed.*ENOTDIR/);
   const report = () => reported(joinUrl, "a");

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
-import { tryEtcd } from "#agent/member/try-etcd.ts";
+import { tryEtcd } from "#agent/member/process/try-etcd.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { ETCDS, etcd35 } from "#test/support/lab/binaries.ts";
@@ -25,13 +25,13 @@ test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", a
   const urls = `--listen-peer-urls=${peer} --initial-advertise-peer-urls=${peer} --listen-client-urls=${client} --advertise-client-urls=${client}`;
   const trial = (flag: string, environment = {}): Promise<void> => {
     const argv = [etcd, `--data-dir=${dataDir}`, ...urls.split(" "), flag];
-    return tryEtcd(etcd, new EtcdCommand({ argv, environment }, "http://service/token"));
+    return tryEtcd(new EtcdCommand({ argv, environment }, "http://service/token"), context.signal);
   };
   await trial("--name=a");
   await expect(trial("--quota-backend-byts=1")).rejects.toThrow("not defined: -quota-backend-byts");
   await expect(trial("--name=a", { ETCD_HEARTBEAT_INTERVAL: "900" })).rejects.toThrow("--election-timeout");
   await expect(trial("--listen-client-urls=http://192.0.2.1:1")).rejects.toThrow("cannot assign");
-  expect(readdirSync(dataDir, { recursive: true })).toEqual(["member"]);
+  expect(readdirSync(dataDir, { recursive: true })).toEqual(["agent"]);
 });
 
 test("a survey sees a learner that started on another cluster's database, and an alarm", async (context) => {
@@ -53,11 +53,7 @@ test("a survey sees a learner that started on another cluster's database, and an
   const access = clusterAccess(config, credentialsIn({}));
   const { clusterId: id } = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
   const location = { id, peerUrls: [voter.peerUrl], listed: () => Promise.resolve([]) };
-  const cluster = new EtcdCluster(
-    location,
-    access,
-    new PeerProbe(config, access, [], new AbortController().signal),
-  );
+  const cluster = new EtcdCluster(location, access, new PeerProbe(access, new AbortController().signal));
   lab.onClose(() => cluster.close());
   const [learner, own] = [other, voter].map(({ name, peerUrl }) => ({
     id: 0n,

@@ -1,4 +1,4 @@
-/** Real etcd under `quorate join`, and `quorate node`, against a discovery service that lies. */
+/** Real etcd and `quorate node` under `quorate join`, against a discovery service that lies. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -57,10 +57,9 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   // The newcomer has the dead member's name and address, and is inside the founding window.
   const dataDir = join(lab.dir, "newcomer");
   const outputs: string[] = [];
-  for (const [at, [lie, reaction]] of REACTIONS.entries()) {
+  for (const [lie, reaction] of REACTIONS) {
     hostile.lie = () => lie;
-    const kind = at % 2 === 0 ? underJoin : asNode;
-    const { program } = await startMember(lab, kind(etcd, via("c")), { ...c, ...options, dataDir });
+    const { program } = await startMember(lab, underJoin(etcd, via("c")), { ...c, ...options, dataDir });
     await program.says(reaction);
     await program.stop("SIGKILL");
     outputs.push(program.output);

@@ -49,5 +49,5 @@ test("a member updates its own peer URL, refuses to run twice, and after its rem
   const again = await startMember(lab, etcd, { name: "b", flags, dataDir: b.dataDir, env });
   expect((await again.program.says(/data aside|starting etcd with its data/))[0]).toBe("data aside");
   await again.program.says(/promoted the learner/);
-  expect(readdirSync(b.dataDir).toSorted()).toEqual([expect.stringMatching(/^aside-/), "member"]);
+  expect(readdirSync(b.dataDir).toSorted()).toEqual(["agent", expect.stringMatching(/^aside-/), "member"]);
 });

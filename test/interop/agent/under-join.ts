@@ -1,20 +1,41 @@
-/** Starts machines with a join URL, as real etcd under `quorate join` or as `quorate node`. */
-
+/** Starts machines with a join URL, with real etcd or `quorate node` under `quorate join`. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
 import type { Report, SignedState } from "#wire/signed/messages.ts";
 
 /** The first line of a script that stands in for etcd, and that must not act when `quorate join` only tries its settings. */
 export const PASS_TRIAL = "case $ETCD_DATA_DIR in */trial/data) exit 0;; esac";
 
-export function underJoin(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
-  const command = ["join", "--discovery", joinUrl, "--replace-after=1s", "--", etcd.etcd];
-  return { ...etcd, etcd: QUORATE, command };
+/** Returns a member program that passes its trial, and otherwise runs the shell commands in `body`. */
+export function writeStandIn(lab: Lab, etcd: EtcdBinaries, name: string, body: string): EtcdBinaries {
+  const file = join(lab.dir, name);
+  writeFileSync(file, `#!/bin/sh\n${PASS_TRIAL}\n${body}\n`, { mode: 0o755 });
+  return { ...etcd, etcd: file };
+}
+
+/** Returns the words after `quorate join --`, as a user types them. */
+export function toMemberCommand({ etcd, command = [] }: EtcdBinaries): readonly string[] {
+  return [etcd === QUORATE ? "quorate" : etcd, ...command];
+}
+
+export function underJoin(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1s"): EtcdBinaries {
+  const command = [
+    "join",
+    "--discovery",
+    joinUrl,
+    `--replace-after=${replaceAfter}`,
+    "--",
+    ...toMemberCommand(etcd),
+  ];
+  return { ...etcd, etcd: QUORATE, command, hasAgent: joinUrl.includes("#") };
 }
 
 export function asNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
-  return { ...etcd, etcd: QUORATE, command: ["node", "--discovery", joinUrl, "--replace-after=1s"] };
+  return underJoin({ ...etcd, etcd: QUORATE, command: ["node"] }, joinUrl);
 }
 
 /** Waits until the token's report lists exactly these members, started and voting. */

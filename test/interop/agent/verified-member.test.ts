@@ -2,8 +2,9 @@
 import { expect, test } from "vitest";
 import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
-import { type ClusterLocation, EtcdCluster } from "#agent/membership/etcd-cluster.ts";
+import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
+import type { ClusterLocation } from "#agent/ports/network.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -38,7 +39,7 @@ function newcomerAt(
   const config = nodeConfig(...flags);
   const access = clusterAccess(config, credentialsIn(environment));
   const ending = new AbortController();
-  const probe = new PeerProbe(config, access, [], ending.signal);
+  const probe = new PeerProbe(access, ending.signal);
   const cluster = new EtcdCluster(location, access, probe);
   lab.onClose(() => [ending.abort(), cluster.close()]);
   const sleep = (): Promise<void> => Promise.resolve(ending.signal.throwIfAborted());

@@ -55,7 +55,7 @@ function startReporter(lab: Lab, joinUrl: string, clientUrl: string) {
   const lines: string[] = [];
   const memory = reportMemory(token.key.token);
   const running = keepReporting(
-    { token, readCluster: () => readCluster(member), memory },
+    { token, readCluster: () => readCluster(member), memory, date: Date.now },
     (ms) => sleep(ms / 20, undefined, { signal: stop.signal }),
     createLogger("info", (line) => lines.push(line)),
   ).catch((error: unknown) => lines.push(String(error)));

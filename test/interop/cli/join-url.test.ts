@@ -17,6 +17,11 @@ function readOrEmpty(path: string): string {
   }
 }
 
+/** Reads a file in /proc about the agent's child. */
+function readMemberFile({ program }: Member, name: string): string {
+  return readFileSync(`/proc/${program.children[0]}/${name}`, "latin1");
+}
+
 const PASSWORD = "not-for-ps";
 const commandLines = (): string[] => readdirSync("/proc").map((pid) => readOrEmpty(`/proc/${pid}/cmdline`));
 
@@ -26,7 +31,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const joinUrl = await service.newSignedToken(3);
   const [url = "", secret = ""] = joinUrl.split("#");
   const [secretFile, configFile] = [join(lab.dir, "secret"), join(lab.dir, "etcd.yaml")];
-  const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command });
+  const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command, hasAgent: true });
   const listed = (names: string): Promise<true> =>
     eventually(`the report lists ${names}`, async () => {
       const { report } = (await (await fetch(`${url}?signed`)).json()) as { report?: { message: string } };
@@ -41,16 +46,22 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(configFile, `name: a\ndiscovery: ${joinUrl}\n${urls}`);
   writeFileSync(secretFile, `${joinUrl}\n`);
-  const startA = () => lab.start("a", QUORATE, ["join", "--", etcd.etcd, `--config-file=${configFile}`]);
+  const agentPort = `--agent-port=${await freePort()}`;
+  const startA = () =>
+    lab.start("a", QUORATE, ["join", agentPort, "--", etcd.etcd, `--config-file=${configFile}`]);
   const a = startA();
-  const b = await startMember(lab, as("node"), { name: "b", flags, env: { ETCD_DISCOVERY: joinUrl } });
+  const b = await startMember(lab, as("join", "--", "quorate", "node"), {
+    name: "b",
+    flags,
+    env: { ETCD_DISCOVERY: joinUrl },
+  });
   const c = await startMember(lab, as("join", "--discovery", url, "--", etcd.etcd), {
     name: "c",
     flags,
     env: { QUORATE_SECRET: secret, JOIN_URL: joinUrl },
   });
   await Promise.all([a.says(READY), allReady([b, c]), listed("a,b,c")]);
-  const environments = [readOrEmpty(`/proc/${c.program.pid}/environ`)];
+  const environments = [readMemberFile(b, "environ"), readMemberFile(c, "environ")];
 
   // The replacement spells the URL differently, which must not matter.
   await c.program.stop("SIGKILL");
@@ -64,10 +75,14 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
       flags: [...flags, `--discovery=${respelt}`],
     },
   );
-  const proxy = await startMember(lab, as("node", "--proxy=on", `--secret-file=${secretFile}`), {
-    name: "proxy",
-    flags: [`--discovery=${url}`, "--log-format=pretty"],
-  });
+  const proxy = await startMember(
+    lab,
+    as("join", `--secret-file=${secretFile}`, "--", "quorate", "node", "--proxy=on"),
+    {
+      name: "proxy",
+      flags: [`--discovery=${url}`, "--log-format=pretty"],
+    },
+  );
   await Promise.all([listed("a,b,d"), proxy.program.says(/ready to proxy|proxy.*ready/i)]);
   expect(await memberNames(lab, etcd, proxy)).toEqual(["a", "b", "d"]);
   const pages = await Promise.all(
@@ -84,7 +99,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   await Promise.all([service.program.stop(), a.stop("SIGKILL")]);
   const restarted = startA();
   await restarted.says(READY);
-  environments.push(readOrEmpty(`/proc/${d.program.pid}/environ`));
+  environments.push(readMemberFile(d, "environ"));
   const running = commandLines();
   for (const file of [secretFile, configFile]) rmSync(file);
   const files = readdirSync(lab.dir, { recursive: true, encoding: "utf8" }).map((file) =>
@@ -100,20 +115,14 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
     );
   expect(leaks([...logs, ...pages, ...environments, ...running])).toEqual([]);
   expect(files.filter((file) => readOrEmpty(file).includes(secret))).toEqual([]);
-
-  const isBesideD = (line: string): boolean => line.includes("\0join\0") && line.includes(d.dataDir);
-  expect(running.filter(isBesideD)).toEqual([expect.not.stringContaining(PASSWORD)]);
-  await d.program.stop("SIGKILL");
-  await eventually("the side process ends with etcd", () =>
-    Promise.resolve(!commandLines().some(isBesideD) || undefined),
-  );
+  expect(running.filter((line) => line.includes(PASSWORD))).toEqual([]);
 });
 
-test("join reports with a secret from a pipe, which its side process cannot read again", async (context) => {
+test("join reports with a secret from a pipe, which it can read only once", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [url = "", secret = ""] = (await (await Quorate.start(lab)).newSignedToken(1)).split("#");
-  const script = `exec "$0" join --discovery ${url} --secret-file <(echo ${secret}) -- "$@"`;
-  const piped = { ...etcd, etcd: "bash", command: ["-c", script, QUORATE, etcd.etcd] };
+  const script = `exec "$0" join --discovery ${url} --secret-file <(echo ${secret}) "$@"`;
+  const piped = { ...etcd, etcd: "bash", command: ["-c", script, QUORATE, "--", etcd.etcd], hasAgent: true };
   await startMember(lab, piped, { name: "a", flags: [] });
   const state = async (): Promise<string> => (await fetch(`${url}?signed`)).text();
   expect(

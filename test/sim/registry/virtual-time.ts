@@ -8,6 +8,12 @@ const PATIENCE_MS = 120_000;
 export class VirtualTime {
   now = 0;
   readonly #events: { readonly at: number; run: (() => void) | undefined }[] = [];
+  readonly #settle: () => Promise<void>;
+
+  /** @param settle Resolves once the callbacks that an event has caused have run. */
+  constructor(settle: () => Promise<void> = nextTurn) {
+    this.#settle = settle;
+  }
 
   /** @returns a function that cancels the call. */
   after(ms: number, run: () => void): () => void {
@@ -35,7 +41,7 @@ export class VirtualTime {
       if (event.run === undefined) continue;
       this.now = event.at;
       event.run();
-      await nextTurn();
+      await this.#settle();
     }
     return work;
   }

@@ -16,7 +16,13 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   const store = new BackupStore(await openDestination(folder), encryptedFormat(key));
   let newest = "";
   for (const revision of [1, 2, 3]) {
-    const info = { clusterId: "c1", generation: 1, revision, time: Date.UTC(2026, 0, revision) };
+    const info = {
+      clusterId: "c1",
+      generation: 1,
+      revision,
+      lastEntry: { term: 2, index: revision },
+      time: Date.UTC(2026, 0, revision),
+    };
     newest = await store.save(info, [Buffer.from(`data ${revision}`)], 3);
   }
   truncateSync(join(folder, newest), 50);

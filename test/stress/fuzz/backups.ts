@@ -16,6 +16,7 @@ export async function fuzzBackups(seed: number): Promise<number> {
     const info = {
       time: random.below(2 ** 30) * 3001,
       clusterId: random.below(2 ** 30).toString(16),
+      lastEntry: { term: random.between(1, 99), index: random.below(2 ** 30) },
       generation: random.between(1, 12),
       revision: random.pick([0, random.below(2 ** 30), Number.MAX_SAFE_INTEGER]),
     };

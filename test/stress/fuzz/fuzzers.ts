@@ -13,6 +13,7 @@ export const FUZZERS: Readonly<Record<string, Fuzzer>> = {
   dns: async (seed) => (await import("./dns.ts")).fuzzDns(seed),
   tokens: async (seed) => (await import("./tokens.ts")).fuzzTokens(seed),
   signed: async (seed) => (await import("./signed.ts")).fuzzSigned(seed),
+  agent: async (seed) => (await import("./agent.ts")).fuzzAgent(seed),
   backups: async (seed) => (await import("./backups.ts")).fuzzBackups(seed),
   json: async (seed) => (await import("./json.ts")).fuzzJson(seed),
   "v3-calls": async (seed) => (await import("./v3-calls.ts")).fuzzV3Calls(seed),

@@ -8,12 +8,13 @@ import { FORMAT, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { isCluster, type TokenState } from "#discovery/rules/cluster-rules.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
-import { initialCluster } from "#discovery/rules/signed/current-members.ts";
+import { healthOf, initialCluster } from "#discovery/rules/signed/current-members.ts";
 import { warningsOf } from "#discovery/rules/warnings.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { descriptor, registration, report } from "#test/discovery/support/signed-messages.ts";
+import { announcement, descriptor, registration, report } from "#test/discovery/support/signed-messages.ts";
 import { Random } from "#test/sim/random.ts";
+import { ANNOUNCEMENT_KINDS } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
@@ -70,14 +71,12 @@ function randomMessage(random: Random, step: number): Unsigned {
   const settings = { size: random.between(1, 6), ...(random.chance(300) && { domain: "example.test" }) };
   if (step === 1 || random.chance(100)) return descriptor(step, settings);
   if (random.chance(50)) return { purpose: "deletion", time: step };
-  const order = { time: step, call: step, machine: "a1", generation: 2, revision: 5, replaces: ["c1"] };
-  const offer = {
-    name: random.pick(NAMES),
-    state: "ready",
-    source: { revision: 5, index: 0, backupAt: 1 },
-  } as const;
   if (random.chance(200))
-    return { ...order, ...offer, purpose: random.pick(["rollCall", "offer", "order"] as const) };
+    return {
+      ...announcement(step, 1, random.pick(ANNOUNCEMENT_KINDS)),
+      name: random.pick(NAMES),
+      peerUrls: urls(1),
+    };
   if (random.between(2, MESSAGES) > step)
     return registration(step, 1, { name: random.pick(NAMES), peerUrls: urls(1) });
   const members = Array.from({ length: random.between(1, 4) }, (_, at) => ({
@@ -109,6 +108,7 @@ function checkUsable(state: Cluster): void {
   const sets = clusterRecords(state, SITE).map(({ name, type }) => `${name.toLowerCase()} ${type}`);
   strictEqual(new Set(sets).size, sets.length, "two record sets have one name and type");
   warningsOf(state);
+  healthOf(state, 0);
   for (const pair of initialCluster(state)?.split(",") ?? [])
     strictEqual(/^[^=]+=http[^=]+$/.test(pair), true, pair);
   strictEqual(state.signed?.registrations.length, state.members.length);

@@ -1,15 +1,16 @@
 /**
- * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, so that every
- * operation happens where `folderStorage` sees it.
+ * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, and so are child
+ * processes, so that every operation happens where `folderStorage` sees it.
  */
-import { cpSync, existsSync, globSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { RecoveryFolder } from "#agent/member/data/recovery-folder.ts";
+import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
+import { listAside, locateAside } from "#agent/member/data/data-location.ts";
+import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
@@ -17,7 +18,7 @@ import { defragmentFile } from "#node/storage/defragment-file.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { newestGeneration, removeGeneration } from "#node/storage/generations.ts";
 import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
-import { report } from "#test/discovery/support/signed-messages.ts";
+import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
 import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
 import {
   drawWrites,
@@ -30,17 +31,19 @@ import {
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { folderStorage } from "#test/support/folder-storage.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
 import { SEED } from "#test/support/seed.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { copyMember } from "#tools/ctl/commands/backup.ts";
 import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
+vi.mock("#agent/jobs/run-job.ts", async (original) => ({
+  ...(await original<object>()),
+  runJob: (_name: "buildCluster", input: BuildInput) => buildCluster(input),
+}));
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
 vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),
@@ -294,55 +297,46 @@ test.for(["data/member/wal", "wal"])(
   "a recovery that is cut short leaves the old or the new cluster, and keeps the old data (log in %s)",
   async (walPath) => {
     const { dataDir, member } = await startMember();
+    // The last writes stay in the log alone, as after `kill -9`.
+    await member.write({ put: putOf("only in the log") });
+    member.machine.backend.stopCommitting();
     await member.close();
     const root = temporaryFolder();
     cpSync(dataDir, join(root, "data"), { recursive: true });
     renameSync(join(root, "data/member/wal"), join(root, walPath));
-    const key = new TokenKey();
-    const open = (folder: string): RecoveryFolder => {
-      const config = nodeConfig(`--data-dir=${join(folder, "data")}`, `--wal-dir=${join(folder, walPath)}`);
-      return new RecoveryFolder({
-        config,
-        key,
-        backups: () => Promise.resolve(undefined),
-        logger: silentLogger,
-      });
-    };
+    const locate = (folder: string) => ({ dataDir: join(folder, "data"), walDir: join(folder, walPath) });
     const { state } = member.model;
     const oldCluster = { clusterId: formatId(CLUSTER.id), keys: state.keys, aside: [] as V3State[] };
+    const newCluster = { clusterId: formatId(NEW_CLUSTER.id), keys: state.keys, aside: [state] };
     let allowed = [oldCluster];
 
-    /** Does what a machine does at its start, if the token has not followed a new cluster. */
+    /** Does what an agent does at its start. */
     const restart = async (copy: string): Promise<typeof oldCluster> => {
-      const disk = open(copy);
-      if (disk.proposal()?.isAccepted) disk.install();
+      const own = locate(copy);
+      const disk = openDisk(own);
+      if (disk.readState().founding === "install") disk.install();
       else disk.discard();
-      const { keys } = await readMember(join(copy, "data"), `--wal-dir=${join(copy, walPath)}`);
+      const { keys } = await readMember(own.dataDir, `--wal-dir=${own.walDir}`);
       const aside: V3State[] = [];
-      for (const snap of globSync(join(copy, "data/aside-*/member/snap"))) {
-        const [log] = globSync([join(snap, "../wal"), join(copy, "wal.aside-*")]);
-        aside.push(await readMember(join(snap, "../.."), `--wal-dir=${log}`));
-      }
-      return { clusterId: open(copy).member()?.clusterId ?? "none", keys, aside };
+      for (const old of listAside(own).map((folder) => locateAside(own, folder)))
+        if (hasMemberData(old)) aside.push(await readMember(old.dataDir, `--wal-dir=${old.walDir}`));
+      return { clusterId: disk.readIdentity()?.clusterId ?? "none", keys, aside };
     };
     const steps = await crashAtEveryStep({
       storage: folderStorage(root),
       run: async () => {
-        const disk = open(root);
-        const { cluster } = await disk.stage(
-          state.revision,
-          () => true,
-          (latest) => latest + 1000,
-        );
-        disk.propose(report(0, 1, cluster));
-        const newCluster = { clusterId: cluster.clusterId, keys: state.keys, aside: [state] };
+        const disk = openDisk(locate(root));
+        disk.writeState({ ...EMPTY_STATE, attemptedGeneration: 2 });
+        await disk.build({ source: { type: "data" }, cluster: NEW_CLUSTER, revision: 2e12 }, RUNNING);
         allowed = [oldCluster, newCluster];
-        disk.install();
+        disk.writeState({ ...EMPTY_STATE, founding: "install" });
         allowed = [newCluster];
+        disk.install();
+        disk.writeState({ ...EMPTY_STATE, founding: "start" });
       },
       model: () => allowed,
       crashed: { "a restart": restart },
     });
-    expect(steps.join("\n")).toContain("created data/recovery/accepted");
+    expect(steps.join("\n")).toContain("created data/agent/staged/member/snap/db");
   },
 );

@@ -6,6 +6,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { Random } from "#test/sim/random.ts";
 import type { Envelope, Message } from "#wire/signed/messages.ts";
+import { CHALLENGE_HEADER } from "#wire/signed/messages.ts";
 import { SEED } from "../seed.ts";
 import { HostileService, type Lie, read, type ServiceAnswer } from "./hostile-service.ts";
 
@@ -76,7 +77,8 @@ export class HostileServer {
       this.#upstream + path,
       body === undefined ? {} : { method: "POST", headers, body },
     );
-    return { status: response.status, headers, body: await response.text() };
+    const challenge = { [CHALLENGE_HEADER]: response.headers.get(CHALLENGE_HEADER) ?? "" };
+    return { status: response.status, headers: { ...headers, ...challenge }, body: await response.text() };
   }
 }
 

@@ -81,7 +81,10 @@ export class HostileService {
     if (lie === undefined || lie === "replayedUpstream" || lie === "swallowed") return truth;
     const random = this.#random;
     if (lie === "wrongDate")
-      return { ...truth, headers: { date: random.pick(["soon", new Date(0).toUTCString(), "1 Jan 2200"]) } };
+      return {
+        ...truth,
+        headers: { ...truth.headers, date: random.pick(["soon", new Date(0).toUTCString(), "1 Jan 2200"]) },
+      };
     if (lie === "wrongStatus") {
       const cause = `${TERMINAL_ESCAPE}ask ${this.#trap}`;
       const status = random.pick([201, 400, 401, 403, 404, 409, 410, 429, 500, 503]);
@@ -89,7 +92,7 @@ export class HostileService {
     }
     return {
       status: 200,
-      headers: {},
+      headers: truth.headers,
       body: JSON.stringify(this.#invent(lie, state, client, body !== undefined)),
     };
   }

@@ -9,6 +9,8 @@ export interface EtcdBinaries {
   readonly etcd: string;
   /** The arguments that precede etcd's flags. */
   readonly command?: readonly string[];
+  /** Whether the command is `quorate join` with a join URL, which needs a port for its agent. */
+  readonly hasAgent?: boolean;
   readonly etcdctl: string;
 }
 

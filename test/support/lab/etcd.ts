@@ -27,6 +27,7 @@ export interface MemberOptions {
   /** Keep these to start the same member again. */
   readonly clientPort?: number;
   readonly peerPort?: number;
+  readonly agentPort?: number | undefined;
   /** The peer port to listen on, if a proxy holds the advertised one. */
   readonly listenPeerPort?: number;
   /** The address it listens on. */
@@ -46,6 +47,7 @@ export interface Member {
   readonly peerUrl: string;
   readonly clientPort: number;
   readonly peerPort: number;
+  readonly agentPort?: number | undefined;
   readonly dataDir: string;
 }
 
@@ -63,6 +65,8 @@ export async function startMember(
   const clientUrl = `${scheme}://${advertised}:${clientPort}`;
   const peerUrl = `${scheme}://${advertised}:${peerPort}`;
   const args = [...(etcd.command ?? []), "--name", name, "--data-dir", dataDir];
+  const agentPort = etcd.hasAgent ? (options.agentPort ?? (await freePort())) : undefined;
+  if (agentPort !== undefined) args.splice(args.indexOf("--"), 0, `--agent-port=${agentPort}`);
   if (!/^3\.[67]\./.test(etcd.version)) args.push("--enable-v2=true");
   args.push(
     "--listen-client-urls",
@@ -73,7 +77,7 @@ export async function startMember(
   args.push("--listen-peer-urls", `${scheme}://${host}:${options.listenPeerPort ?? peerPort}`);
   args.push("--initial-advertise-peer-urls", peerUrl, ...flags);
   const program = lab.start(`${name} (etcd ${etcd.version})`, etcd.etcd, args, { place, env });
-  return { name, program, clientUrl, peerUrl, clientPort, peerPort, dataDir };
+  return { name, program, clientUrl, peerUrl, clientPort, peerPort, agentPort, dataDir };
 }
 
 /** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
@@ -104,8 +108,8 @@ export async function startAgain(
   options: { readonly flags: readonly string[]; readonly dataDir?: string },
 ): Promise<Member> {
   await member.program.stop("SIGKILL");
-  const { name, clientPort, peerPort, dataDir } = member;
-  return startMember(lab, etcd, { name, clientPort, peerPort, dataDir, ...options });
+  const { name, clientPort, peerPort, agentPort, dataDir } = member;
+  return startMember(lab, etcd, { name, clientPort, peerPort, agentPort, dataDir, ...options });
 }
 
 /** Waits until all of them serve. */

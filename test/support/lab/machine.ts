@@ -84,7 +84,7 @@ ip address add ${this.address}/16 dev eth0; ip link set lo up; ip link set eth0 
   }
 
   /** Drops all packets from these machines. The sender gets no error. */
-  async dropFrom(others: readonly Machine[]): Promise<void> {
+  async dropFrom(others: readonly Pick<Machine, "address">[]): Promise<void> {
     const addresses = others.map(({ address }) => address).join(", ");
     const rules = `table ip cut { chain input { type filter hook input priority 0; ip saddr { ${addresses} } drop; }; }`;
     await this.configure(`nft '${rules}'`);

@@ -1,5 +1,6 @@
 /** A running process, with ways to wait for its output and its exit. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 
 export interface Exit {
   readonly code: number | null;
@@ -63,13 +64,14 @@ export class Program {
     });
   }
 
-  /** Calls back when the process has ended, even if another one still holds its output open. */
-  onExit(listener: () => void): void {
-    this.#child.on("exit", listener);
-  }
-
   get pid(): number | undefined {
     return this.#child.pid;
+  }
+
+  /** The IDs of the processes that its main thread has started, and that still run. */
+  get children(): readonly number[] {
+    const list = readFileSync(`/proc/${this.pid}/task/${this.pid}/children`, "utf8");
+    return list.split(" ").filter(Boolean).map(Number);
   }
 
   get running(): boolean {

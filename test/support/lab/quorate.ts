@@ -4,6 +4,7 @@ import { freePort } from "../ports.ts";
 import { byStore, storeFlags } from "../test-store.ts";
 import { ETCDS, QUORATE } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
+import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
@@ -110,6 +111,15 @@ export class Quorate {
 
   async status(discoveryUrl: string): Promise<Status> {
     return JSON.parse(await this.curl("-H", "Accept: application/vnd.quorate+json", discoveryUrl)) as Status;
+  }
+
+  /** Waits until the machines with these peer URLs have announced themselves, so that an operator's command finds them. */
+  async awaitAnnouncements(joinUrl: string, peerUrls: readonly string[]): Promise<void> {
+    await eventually(`${peerUrls.join(", ")} have announced themselves`, async () => {
+      const state = await this.curl(`${withoutSecret(joinUrl)}?signed`);
+      const { announcements = [] } = JSON.parse(state) as { announcements?: { message: string }[] };
+      return peerUrls.every((url) => announcements.some(({ message }) => message.includes(url))) || undefined;
+    });
   }
 
   #start(): Program {

@@ -27,7 +27,7 @@ test("cloud-init renders the user data into the documented files", async (contex
   const page = readFileSync(join(DEPLOY, "../docs/cluster/replace.md"), "utf8");
   const { write_files: files } = parse(rendered) as { write_files: { path: string; content: string }[] };
   expect(files.map(({ content }) => content)).toEqual(
-    Array.from(page.matchAll(/```ini\n#.*\n([^`]*)/g), ([, text]) => text),
+    Array.from(page.matchAll(/```ini\n# join\..*\n([^`]*)/g), ([, text]) => text),
   );
   for (const { path } of files) expect(page).toContain(` ${path}\n`);
 });

@@ -32,7 +32,8 @@ interface PodContainer {
 }
 
 interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: string };
+  readonly httpGet?: { readonly path: string; readonly port: string };
+  readonly tcpSocket?: { readonly port: string };
 }
 
 interface Manifest {
@@ -69,9 +70,15 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
   const [lab, [node, programs]] = openLab(context, needed);
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const joinUrl = await (await Quorate.start(lab, { place })).newSignedToken(2);
+  const agent = { ...node, command: ["join", "--", "quorate", "node"], hasAgent: true };
   const options = { place, flags: ["--discovery", joinUrl] };
-  const store = await startMember(lab, node, { ...options, name: "store", clientPort: 2379, peerPort: 2380 });
-  const other = await startMember(lab, node, { ...options, name: "other" });
+  const store = await startMember(lab, agent, {
+    ...options,
+    name: "store",
+    clientPort: 2379,
+    peerPort: 2380,
+  });
+  const other = await startMember(lab, agent, { ...options, name: "other" });
   await store.program.says(READY);
   const kubectl = await startKubernetes(lab, programs, place, [store.clientUrl]);
 
@@ -121,7 +128,7 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
 
   // The API server and the controllers keep running. The pods below appear only if their watches survive.
   await other.program.stop("SIGKILL");
-  await lab.ok(QUORATE, ["recover", "--discovery", joinUrl, "--yes", "--wait=1s"], { place });
+  await lab.ok(QUORATE, ["recover", "--discovery", joinUrl, "--yes", "--gone=other"], { place });
   await eventually(
     "the API server's cache has the new revisions",
     async () =>
@@ -241,8 +248,16 @@ test("a pod that has lost its volume replaces its former member", async (context
     const { args, env } = resolved(member, { "metadata.name": name, "metadata.namespace": "default" });
     return startContainer(lab, place, { name, address: MEMBERS[i] ?? "", args, env: { ...env, ...secret } });
   };
-  const pods = [0, 1, 2].map(start);
+  const first = start(0);
+  // Its member cannot run yet, and Kubernetes must not restart the pod for that.
+  await first.says(/the agent's port is open/);
+  for (const probe of [member.startupProbe, member.livenessProbe]) {
+    const port = member.ports?.find(({ name }) => name === probe?.tcpSocket?.port)?.containerPort;
+    await lab.ok("bash", ["-c", `: < /dev/tcp/${MEMBERS[0]}/${port}`], { place });
+  }
+  const pods = [first, start(1), start(2)];
   await Promise.all(pods.map((pod) => pod.says(READY)));
+  expect(first.output).not.toContain("rejected a connection to the agent's port");
   await pods[2]?.stop();
   rmSync(join(lab.dir, "etcd-2"), { recursive: true });
   await start(2).says(/promoted the learner/);

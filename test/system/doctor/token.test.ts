@@ -1,4 +1,5 @@
 /** Doctor compares tokens with real clusters. */
+
 import { expect, test } from "vitest";
 import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
@@ -15,6 +16,7 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shared } from "#test/support/lab/shared.ts";
+import { freePort } from "#test/support/ports.ts";
 import { codesOf, commandOf, examine, folderWith, freeUrl } from "#test/tools/doctor/support.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
 import { containing, findingsOf, wrongClock } from "./examine.ts";
@@ -110,7 +112,13 @@ test("doctor follows a unit with --secret-file from the founding to the first re
   });
 
   const file = `${folderWith({ secret })}/secret`;
-  const join = ["join", `--discovery=${bare}`, `--secret-file=${file}`, "--"];
+  const join = [
+    "join",
+    `--discovery=${bare}`,
+    `--secret-file=${file}`,
+    `--agent-port=${await freePort()}`,
+    "--",
+  ];
   const etcd = { ...plain, etcd: QUORATE, command: [...join, plain.etcd] };
   const member = await startMember(lab, etcd, { name: "a", flags: [] });
   await allReady([member]);
@@ -121,6 +129,8 @@ test("doctor follows a unit with --secret-file from the founding to the first re
   const unit = unitOf(["quorate", ...join, ...commandOf(member)]);
   await eventually("the member has reported", async () => (await examine([url])).length === 0 || undefined);
   expect(await examine(unit)).toEqual([]);
+  for (const target of [[url], unit])
+    expect((await lab.run(QUORATE, ["doctor", ...target])).output).toContain("agents: a answered");
 
   const spare = commandOf({
     name: "b",
@@ -130,7 +140,8 @@ test("doctor follows a unit with --secret-file from the founding to the first re
   });
   const cases: [string[], string][] = [
     [["quorate", ...join, ...spare], "token_full"],
-    [["quorate", "node", ...spare.slice(1), `--discovery=${url}`], "token_full"],
+    [["quorate", ...join, "quorate", "node", ...spare.slice(1)], "token_full"],
+    [["quorate", "node", ...spare.slice(1), `--discovery=${url}`], "token_needs_join"],
     [["quorate", "join", `--discovery=${bare}`, "--", ...spare], "token_secret"],
     [["quorate", "join", `--discovery=${url}x`, "--", ...spare], "token_secret"],
     [

@@ -1,5 +1,6 @@
 /** Writes to a cluster without a pause, and measures what each event in its life costs. */
 import { join } from "node:path";
+import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { type Fleet, PASSWORD } from "./fleet.ts";
@@ -43,6 +44,17 @@ export class Diary {
     const env = { NODE_EXTRA_CA_CERTS: tls?.ca ?? "" };
     this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env });
     await this.#writer.says(/written/);
+  }
+
+  /** Writes as fast as the cluster allows, and calls `act` in the middle of that, after `count` writes. */
+  async duringBurst(count: number, act: () => Promise<unknown>): Promise<void> {
+    const wanted = this.writes.length + count;
+    this.#writer?.kill("SIGUSR2");
+    await eventually(`${count} more writes are acknowledged`, () =>
+      Promise.resolve(this.writes.length >= wanted || undefined),
+    );
+    await act();
+    this.#writer?.kill("SIGUSR2");
   }
 
   /**

@@ -1,5 +1,6 @@
 /** A discovery service, one signed token, and the machines that boot with it. */
 import { isDeepStrictEqual } from "node:util";
+import { toMemberCommand } from "#test/interop/agent/under-join.ts";
 import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
 import { PATIENT } from "#test/support/lab/etcd.ts";
@@ -39,7 +40,7 @@ export class Fleet {
   readonly credentials: Variables;
   /** The commands of `type`, without the secret. */
   readonly typed: string[] = ["quorate new --signed"];
-  /** Further flags of `quorate join` and `quorate node`, and further variables, for the machines that boot from now on. */
+  /** Further flags of `quorate join`, and further variables, for the machines that boot from now on. */
   image: { readonly flags: readonly string[]; readonly env: Variables } = { flags: [], env: {} };
   readonly #lab: Lab;
   readonly #service: Quorate;
@@ -87,7 +88,7 @@ export class Fleet {
   /** Creates a machine with a new name, a new address and an empty disk. */
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
     const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
-    const command = kind.version === "quorate" ? ["node", ...joining] : ["join", ...joining, "--", kind.etcd];
+    const command = ["join", ...joining, "--", ...toMemberCommand(kind)];
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, {
       args,
@@ -101,6 +102,25 @@ export class Fleet {
     const host = await this.provision(kind, replaceAfter);
     host.start();
     return host;
+  }
+
+  /** Boots three machines, and waits until they are a cluster. */
+  async found(kind: EtcdBinaries, replaceAfter = "5m"): Promise<[Host, Host, Host]> {
+    const boot = (): Promise<Host> => this.boot(kind, replaceAfter);
+    const hosts = await Promise.all([boot(), boot(), boot()]);
+    await this.settle(hosts);
+    return hosts;
+  }
+
+  awaitAnnouncements(hosts: readonly Host[]): Promise<void> {
+    return this.#service.awaitAnnouncements(
+      this.url,
+      hosts.map((host) => this.urlOf(host, 2380)),
+    );
+  }
+
+  readPage(): Promise<string> {
+    return this.#service.curl("-H", "Accept: text/html", withoutSecret(this.url));
   }
 
   move(host: Host): Promise<Host> {
@@ -140,6 +160,17 @@ export class Fleet {
     return this.#lab.run(QUORATE, args, { place: this.hub, env: this.credentials });
   }
 
+  /** Runs a command that asks the agents, which takes a peer certificate if the members have their own CA. */
+  operate(command: string, ...flags: readonly string[]): Promise<Finished> {
+    const { tls } = this;
+    const files =
+      tls === undefined
+        ? []
+        : [`--peer-cacert=${tls.ca}`, `--peer-cert=${tls.cert}`, `--peer-key=${tls.key}`];
+    this.typed.push(["quorate", command, ...flags].join(" "));
+    return this.run(command, `--discovery=${this.url}`, ...files, ...flags);
+  }
+
   /** Runs `quorate`, which must succeed, and notes the command. */
   type(args: readonly string[]): Promise<string> {
     this.typed.push(["quorate", ...args].join(" ").replace(this.url, () => "$JOIN_URL"));
@@ -176,9 +207,8 @@ export class Fleet {
         names,
       );
       for (const host of hosts) {
-        const roles = host.processes().map((pid) => (pid === host.program.pid ? "member" : "side process"));
-        const expected = host.args[0] === "join" ? ["member", "side process"] : ["member"];
-        expectSame(`the processes of ${host.name}`, roles, expected);
+        const roles = host.processes().map((pid) => (pid === host.program.pid ? "agent" : "child"));
+        expectSame(`the processes of ${host.name}`, roles, ["agent", "child"]);
       }
       for (const records of [this.recordsOf("server"), this.recordsOf("client")])
         expectSame(
@@ -246,7 +276,7 @@ async function issue(lab: Lab, domain: string): Promise<Tls> {
 
 /** quorate's own last lines on a machine, which etcd's log would otherwise bury. */
 function lastSteps({ name, program }: Host): readonly string[] {
-  const steps = program.output.split("\n").filter((line) => /"node\/replace"|^quorate: /.test(line));
+  const steps = program.output.split("\n").filter((line) => /"caller":"agent|^quorate: /.test(line));
   return steps.slice(-STEPS_SHOWN).map((line) => `${name}: ${line}`);
 }
 

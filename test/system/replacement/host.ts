@@ -15,16 +15,12 @@ export interface Image {
   readonly env: Variables;
 }
 
-/** A member that keeps failing ends its test. */
-const RESTARTS_MAX = 5;
-
 export class Host extends Machine {
   readonly dataDir: string;
   readonly args: readonly string[];
   readonly #lab: Lab;
   readonly #hub: Place;
   readonly #image: Image;
-  #restarts = 0;
   #program: Program | undefined;
 
   constructor(lab: Lab, hub: Place, number: number, image: Image, name = `infra${number}`) {
@@ -47,13 +43,18 @@ export class Host extends Machine {
       place: this,
       env: { ...this.#image.env, ...env },
     });
-    this.#program.onExit(() => this.#restarts-- > 0 && this.start(env));
     return this.#program;
   }
 
-  /** Starts the command again whenever it ends, as a service manager does, until the next `crash`. */
-  supervise(): void {
-    this.#restarts = RESTARTS_MAX;
+  /** Sends a signal to the agent and its member. */
+  signal(signal: NodeJS.Signals): void {
+    for (const pid of this.processes()) {
+      try {
+        process.kill(pid, signal);
+      } catch {
+        // The process has ended meanwhile, as a member does with its agent.
+      }
+    }
   }
 
   /** Stops the machine, and boots its disk at another address. */
@@ -68,11 +69,9 @@ export class Host extends Machine {
 
   /** Kills every process, and keeps the disk. */
   async crash(): Promise<void> {
-    this.#restarts = 0;
     await eventually(`${this.name} has no processes`, () => {
-      const pids = this.processes();
-      for (const pid of pids) process.kill(pid, "SIGKILL");
-      return Promise.resolve(pids.length === 0 || undefined);
+      this.signal("SIGKILL");
+      return Promise.resolve(this.processes().length === 0 || undefined);
     });
     await this.program.exited;
   }

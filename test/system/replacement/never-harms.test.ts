@@ -1,8 +1,8 @@
 /** Newcomers meet a cluster in trouble. The tests share the cluster, and each leaves three healthy voting members. */
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { PASS_TRIAL } from "#test/interop/agent/under-join.ts";
+import { writeStandIn } from "#test/interop/agent/under-join.ts";
 import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -26,9 +26,7 @@ const cluster = shared(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
   const etcd = etcd35.value;
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
-  const hosts = await Promise.all([1, 2, 3].map(() => fleet.boot(etcd, HASTY)));
-  await fleet.settle(hosts);
-  return { fleet, hosts };
+  return { fleet, hosts: await fleet.found(etcd, HASTY) };
 });
 
 async function open(context: TestContext) {
@@ -47,10 +45,10 @@ async function open(context: TestContext) {
 
 test("a newcomer does not replace a paused member", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
-  victim.program.kill("SIGSTOP");
+  victim.signal("SIGSTOP");
   const newcomer = await fleet.boot(etcd, HASTY);
   expect(await newcomer.program.ends()).toEqual(FULL);
-  victim.program.kill("SIGCONT");
+  victim.signal("SIGCONT");
   expect(await fleet.members(leader)).toEqual(before);
   await settleWith(victim);
 });
@@ -60,12 +58,12 @@ test("a newcomer does not replace a member that runs a tenth of the time and onl
   const newcomer = await fleet.provision(etcd, "1m");
   await newcomer.dropFrom([victim]);
   let tick = 0;
-  const throttle = setInterval(() => victim.program.kill(++tick % 10 === 0 ? "SIGCONT" : "SIGSTOP"), 300);
+  const throttle = setInterval(() => victim.signal(++tick % 10 === 0 ? "SIGCONT" : "SIGSTOP"), 300);
   const exit = await newcomer
     .start()
     .ends()
     .finally(() => clearInterval(throttle));
-  victim.program.kill("SIGCONT");
+  victim.signal("SIGCONT");
   expect(exit).toEqual(FULL);
   expect(await fleet.members(leader)).toEqual(before);
   await settleWith(victim);
@@ -140,14 +138,10 @@ test("only one of two newcomers replaces a dead member", async (context) => {
 test("newcomers that die after the removal, the addition and the start do not block the next one", async (context) => {
   const { lab, etcd, fleet, leader, victim, settleWith } = await open(context);
   const diagnose = (): Promise<object> => findingsOf(lab, [fleet.urlOf(leader)], { place: fleet.hub });
-  const script = (name: string, body: string): typeof etcd => {
-    writeFileSync(join(lab.dir, name), `#!/bin/sh\n${PASS_TRIAL}\n${body}\n`, { mode: 0o755 });
-    return { ...etcd, etcd: join(lab.dir, name) };
-  };
   await victim.destroy();
 
   // This machine usually dies with the lock.
-  const stuck = script("stuck", "exec sleep infinity");
+  const stuck = writeStandIn(lab, etcd, "stuck", "exec sleep infinity");
   const first = await fleet.boot(stuck, HASTY);
   await first.program.says(/removed a dead member/);
   first.program.kill("SIGKILL");
@@ -161,7 +155,7 @@ test("newcomers that die after the removal, the addition and the start do not bl
   // Without the member API, this machine cannot promote its learner.
   const rules = "table ip api { chain output { type filter hook output priority 0; tcp dport 2379 drop; }; }";
   const third = await fleet.boot(
-    script("unpromoted", `/usr/sbin/nft '${rules}' && exec ${etcd.etcd} "$@"`),
+    writeStandIn(lab, etcd, "unpromoted", `/usr/sbin/nft '${rules}' && exec ${etcd.etcd} "$@"`),
     HASTY,
   );
   await third.program.says(READY);
@@ -194,10 +188,12 @@ test("doctor follows the token to the current members, and predicts the decision
 test("a node that came too early and became a proxy replaces a member at its next start", async (context) => {
   const [, node] = openLab(context, quorateNode);
   const { fleet, victim, settleWith } = await open(context);
-  const early = await fleet.boot(node, HASTY);
+  const early = await fleet.provision(node, HASTY);
+  const orProxy = { QUORATE_DISCOVERY_FALLBACK: "proxy" };
+  early.start(orProxy);
   await expect.poll(() => existsSync(join(early.dataDir, "proxy"))).toBe(true);
   await Promise.all([early.crash(), victim.destroy()]);
-  expect((await early.start().says(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
+  expect((await early.start(orProxy).says(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
     "removed a dead member",
   );
   await settleWith(early);

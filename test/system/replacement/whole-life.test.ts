@@ -5,7 +5,7 @@ import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { describeLife, liveWholeLife } from "./whole-life.ts";
 
-test("a mixed cluster outlives its founders, grows, shrinks and is recovered twice, with its URL, its DNS name and every write that no recovery gave up", async (context) => {
+test("a mixed cluster outlives its founders, grows, shrinks and is recovered three times, with its URL, its DNS name and every write that no recovery gave up", async (context) => {
   const [lab, [[old, etcd], [[node, weed]]]] = openLab(
     context,
     both(both(etcd34, etcd35), both(both(quorateNode, seaweedfs), fleetsNeed)),
@@ -13,12 +13,12 @@ test("a mixed cluster outlives its founders, grows, shrinks and is recovered twi
   const lines: string[] = [];
   context.onTestFailed(() => console.error(lines.join("\n")));
   const life = await liveWholeLife(lab, {
-    kinds: [old, etcd, node, etcd, etcd, node, etcd],
+    kinds: [old, etcd, node, etcd, node, etcd],
     isSecure: false,
+    isShort: true,
     needsSnapshots: false,
     writePauseMs: 500,
     weed,
-    recoverWait: "4s",
     print: (line) => lines.push(line),
   });
   await context.annotate([...lines, describeLife(life)].join("\n"));

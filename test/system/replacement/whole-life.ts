@@ -1,5 +1,5 @@
 /** Takes one cluster through every event of its life, under continuous writes. */
-import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { must } from "#lib/assert.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -17,11 +17,11 @@ export interface LifeOptions {
   readonly isSecure: boolean;
   /** Whether new members must catch up from a snapshot. */
   readonly needsSnapshots: boolean;
+  /** Replaces only two founders, and leaves out the move of a single member. */
+  readonly isShort?: boolean;
   readonly writePauseMs: number;
   /** The path of SeaweedFS. */
   readonly weed: string;
-  /** Shortens the roll call of `quorate recover`. */
-  readonly recoverWait?: string;
   /** Gets a line for each event. */
   readonly print: (line: string) => void;
 }
@@ -34,10 +34,19 @@ export interface Life {
   readonly lost: readonly string[];
 }
 
+interface Disaster {
+  /** The machines that run afterwards. */
+  readonly machines: readonly Host[];
+  readonly gone: readonly Host[];
+  /** Every write up to this revision must survive. Without it, the plan must promise that none is lost. */
+  readonly keptRevision?: number;
+}
+
 const REPLACE_AFTER = "2s";
 /** A machine that joins beside another must not mistake a slow start for a death. A planned change needs no such wait. */
 const REPLACE_LATE = "5m";
-const NO_QUORUM = /the cluster has no quorum/;
+/** Enough load that the members' databases are behind their logs when they are killed. */
+const BURST_WRITES = 300;
 const WAITS = /waiting to join.*the cluster is full/;
 
 export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Life> {
@@ -45,8 +54,7 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
   const kinds = [...options.kinds];
   const fleet = await Fleet.open(lab, { etcdctl: last.etcdctl, hasTls: options.isSecure });
   const s3 = await startS3(lab, options.weed, { host: CLIENT_ADDRESS, place: fleet.hub });
-  const backups = [`--backup-to=${s3.bucket}/etcd`, "--backup-interval=15s"];
-  fleet.image = { flags: ["--discovery-fallback=wait", ...backups], env: s3.env };
+  fleet.image = { flags: ["--discovery-fallback=wait", `--backup-to=${s3.bucket}/etcd`], env: s3.env };
   const diary = new Diary(lab, fleet, options.print);
   const boot = (after = REPLACE_LATE): Promise<Host> => fleet.boot(kinds.shift() ?? last, after);
   const without = (...gone: readonly Host[]): Host[] => hosts.filter((host) => !gone.includes(host));
@@ -58,10 +66,11 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
   if (options.isSecure) await fleet.enableAuth(founders[0]);
   await diary.startWriting(options.writePauseMs);
 
-  for (const _ of founders) {
+  const doomed = options.isShort ? founders.slice(0, 2) : founders;
+  for (const _ of doomed) {
     const leader = await fleet.leaderAmong(hosts);
     const victim = must(
-      [leader, ...hosts].find((host) => founders.includes(host)),
+      [leader, ...hosts].find((host) => doomed.includes(host)),
       () => "no founder is left",
     );
     hosts = await diary.record(`replace a ${victim === leader ? "leader" : "follower"}`, async () => {
@@ -71,7 +80,8 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
   }
 
   const mover = must(without(await fleet.leaderAmong(hosts))[0], () => "there is no follower");
-  hosts = await diary.record("move a follower", async () => [...without(mover), await fleet.move(mover)]);
+  if (!options.isShort)
+    hosts = await diary.record("move a follower", async () => [...without(mover), await fleet.move(mover)]);
 
   hosts = await diary.record("grow to 5", async () => {
     await fleet.type(["token", "resize", fleet.url, "5"]);
@@ -104,41 +114,49 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
     return five.filter(({ name }) => names.includes(name));
   });
   for (const host of five) if (!hosts.includes(host)) await host.destroy();
-  deepStrictEqual(await diary.missingFrom(hosts), []);
 
   const announced = new Set<string>();
-  const recover = async (name: string, lose: () => Promise<readonly Host[]>): Promise<void> => {
-    let [kept, before] = [0, diary.writes];
+  const recover = async (name: string, strike: () => Promise<Disaster>): Promise<void> => {
+    let before = diary.writes;
     hosts = await diary.record(name, async () => {
-      const marks = new Map([...hosts, spare].map(({ program }) => [program, program.mark()]));
-      const machines = await lose();
-      for (const host of machines) host.supervise();
-      const wait = options.recoverWait === undefined ? [] : [`--wait=${options.recoverWait}`];
-      // A machine answers a roll call once it has noticed the loss of the quorum.
-      for (const { program } of machines) await program.says(NO_QUORUM, marks.get(program));
+      const { machines, gone, keptRevision = Infinity } = await strike();
+      await fleet.awaitAnnouncements(machines.filter((host) => !hosts.includes(host)));
       before = diary.writes;
-      const plan = await fleet.type(["recover", "--discovery", fleet.url, "--yes", ...wait]);
-      kept = Number(must(/^Lost: .*after revision (\d+)/m.exec(plan) ?? undefined, () => plan)[1]);
+      const flags = gone.length === 0 ? [] : [`--gone=${gone.map((host) => host.name).join()}`];
+      const { code, output } = await fleet.operate("recover", "--yes", ...flags);
+      strictEqual(code, 0, output);
+      match(output, keptRevision === Infinity ? /no acknowledged write will be lost/ : /WILL BE LOST/);
+      match(output, /Done: .* has 3 of 3 members/);
+      for (const { key, revision } of before) if (revision > keptRevision) announced.add(key);
       return machines;
     });
-    for (const { key, revision } of before) if (revision > kept) announced.add(key);
     const newest = Math.max(...before.map(({ revision }) => revision));
     const repeating = diary.writes.slice(before.length).filter(({ revision }) => revision <= newest);
     deepStrictEqual(repeating, []);
   };
   await recover("lose the quorum", async () => {
     const leader = await fleet.leaderAmong(hosts);
-    const victims = [leader, ...without(leader).slice(1)];
-    await Promise.all(victims.map((host) => host.destroy()));
-    return [...without(...victims), spare, await boot()];
+    const gone = [leader, ...without(leader).slice(1)];
+    const keptRevision = Math.max(...diary.writes.map(({ revision }) => revision));
+    deepStrictEqual(await diary.missingFrom(hosts), []);
+    await Promise.all(gone.map((host) => host.destroy()));
+    return { machines: [...without(...gone), spare, await boot()], gone, keptRevision };
   });
-  await eventually(
-    "the second generation has a backup",
-    async () => /Z-g2-r/.exec(await s3.send("GET", "/backups")) ?? undefined,
+  await recover("kill and move all", async () => {
+    await diary.duringBurst(BURST_WRITES, () => Promise.all(hosts.map((host) => host.crash())));
+    return { machines: await Promise.all(hosts.map((host) => fleet.move(host))), gone: [] };
+  });
+  const [, backedUp] = await eventually(
+    "the third generation has a backup",
+    async () => /Z-g3-r(\d+)/.exec(await s3.send("GET", "/backups")) ?? undefined,
   );
   await recover("lose everything", async () => {
     await Promise.all(hosts.map((host) => host.destroy()));
-    return [await boot(), await boot(), await boot()];
+    return {
+      machines: [await boot(), await boot(), await boot()],
+      gone: hosts,
+      keptRevision: Number(backedUp),
+    };
   });
 
   await fleet.etcdctl([], "put", "found", "in DNS");
@@ -152,7 +170,7 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
 async function staysAway(host: Host): Promise<void> {
   // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
   await host.crash();
-  await host.start({ ETCD_REJOIN: "true" }).ends();
+  await host.start({ QUORATE_REJOIN: "true" }).ends();
   match(host.program.output, /has left the cluster on purpose/);
 }
 

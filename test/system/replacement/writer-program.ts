@@ -1,6 +1,7 @@
 /**
  * Writes new keys through every member that DNS lists, and prints `KEY TIME REVISION` for each acknowledged write.
  * Each member has its own loop, so a gap in the output is the cluster's, and not that of a client's failover.
+ * SIGUSR2 turns the pause between two writes off, and on again.
  */
 import { resolveSrv } from "node:dns/promises";
 import { pause } from "../node-faults/pause.ts";
@@ -15,6 +16,8 @@ const scheme = records.includes("-ssl.") ? "https" : "http";
 const writing = new Set<string>();
 let listed: readonly string[] = [];
 let count = 0;
+let isBurst = false;
+process.on("SIGUSR2", () => (isBurst = !isBurst));
 
 function post(url: string, body: object, token: string, timeoutMs: number): Promise<Response> {
   const headers = token === "" ? {} : { authorization: token };
@@ -38,7 +41,7 @@ async function logIn(url: string): Promise<string> {
 
 async function writeThrough(url: string): Promise<void> {
   writing.add(url);
-  for (let token = ""; listed.includes(url); await pause(Number(pauseMs))) {
+  for (let token = ""; listed.includes(url); await pause(isBurst ? 0 : Number(pauseMs))) {
     try {
       if (password !== undefined) token ||= await logIn(url);
       const key = `written/${count++}`;

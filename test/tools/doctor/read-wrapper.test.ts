@@ -5,7 +5,6 @@ import { readSubject } from "#tools/doctor/subject.ts";
 
 const TOKEN_URL = "https://discovery.example.com/TOKEN";
 const URL = `${TOKEN_URL}#SECRET`;
-const JOINING = { discovery: TOKEN_URL, hasJoinUrl: true };
 
 test.each([
   [`quorate join --discovery ${URL} -- etcd`, {}],
@@ -15,7 +14,7 @@ test.each([
 ])("doctor finds the member's settings in %s", (line, environment) => {
   for (const command of [`${line} --data-dir /d`.split(" "), ["sh", "-c", `exec ${line} --data-dir /d`]])
     expect(readSubject([], command, environment).nodes).toMatchObject([
-      { config: { ...JOINING, dataDir: "/d" }, findings: [] },
+      { config: { discovery: TOKEN_URL, dataDir: "/d" }, join: { hasJoinUrl: true }, findings: [] },
     ]);
 });
 

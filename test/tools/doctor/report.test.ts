@@ -9,11 +9,11 @@ const verdict = (...findings: readonly Finding[]): string | undefined =>
 
 test("the verdict reports errors first, then skipped checks, then warnings", () => {
   expect(verdict()).toBe("no problems found");
-  expect(verdict(warning("", "", ""))).toBe("no errors found, 1 warning");
-  expect(verdict(warning("", "", ""), unchecked("", "", ""))).toBe(
+  expect(verdict(warning("no_leader", "", ""))).toBe("no errors found, 1 warning");
+  expect(verdict(warning("no_leader", "", ""), unchecked("no_leader", "", ""))).toBe(
     "no errors found, but 1 check could not run",
   );
-  expect(verdict(unchecked("", "", ""), error("", "", ""))).toBe("1 error found");
+  expect(verdict(unchecked("no_leader", "", ""), error("no_leader", "", ""))).toBe("1 error found");
 });
 
 test("a name from the network cannot add lines or control the terminal", () => {

@@ -1,10 +1,13 @@
 /** Runs doctor inside the test's process. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
+import { openAgentAccess } from "#cli/support/open-agents.ts";
 import { freePort } from "#test/support/ports.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
+import type { DiagnoseOptions } from "#tools/doctor/diagnose-cluster.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 
@@ -25,7 +28,12 @@ export async function examine(
   command?: readonly string[],
   environment: Readonly<Record<string, string>> = {},
 ): Promise<readonly Finding[]> {
-  const options = { tls: { caFile: "", certFile: "", keyFile: "" }, timeoutMs: 60_000 };
+  const options: DiagnoseOptions = {
+    tls: { caFile: "", certFile: "", keyFile: "" },
+    timeoutMs: 60_000,
+    openAgents: (key, dataDir) =>
+      openAgentAccess(key, { peerCacert: "", peerCert: "", peerKey: "", dataDir }),
+  };
   const sections = await diagnose(readSubject(things, command, environment), options);
   // These two measure the machine, which other tests keep busy.
   return sections

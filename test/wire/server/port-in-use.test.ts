@@ -6,5 +6,5 @@ test.each([
   [8087, "npm run up"],
   [53, "systemd-resolved"],
 ])("the error for port %d in use suggests %j", (port, holder) => {
-  expect(portInUse(port, "--flag")).toContain(holder);
+  expect(portInUse(port, "--flag").problem).toContain(holder);
 });

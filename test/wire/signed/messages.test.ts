@@ -1,20 +1,6 @@
 import { expect, test } from "vitest";
 import { member, report } from "#test/discovery/support/signed-messages.ts";
-import {
-  CLOCK_SKEW_MAX_MS,
-  isNewer,
-  isValidAt,
-  RECOVERY_VALID_MS,
-  type ReportedMember,
-  sameMembers,
-} from "#wire/signed/messages.ts";
-
-test("a recovery message is valid from the allowed clock skew before its time until its life ends", () => {
-  const time = 1e12;
-  const offsets = [-CLOCK_SKEW_MAX_MS - 1, -CLOCK_SKEW_MAX_MS, RECOVERY_VALID_MS, RECOVERY_VALID_MS + 1];
-  const valid = offsets.map((ms) => isValidAt({ purpose: "rollCall", token: "", time }, time + ms));
-  expect(valid).toEqual([false, true, true, false]);
-});
+import { isNewer, type ReportedMember, sameMembers } from "#wire/signed/messages.ts";
 
 test("reports are ordered by generation and then by sequence, and a replay is not newer", () => {
   const at = (generation: number, sequence: number) => ({
@@ -37,6 +23,7 @@ test.for<Partial<ReportedMember>>([
   { peerUrls: ["http://other:1"] },
   { clientUrls: [] },
   { isLearner: true },
+  { agentPort: 2385 },
 ])("a list whose member has changed to %j is another list", (change) => {
   expect(sameMembers([member(1), member(2)], [member(1), member(2, change)])).toBe(false);
 });

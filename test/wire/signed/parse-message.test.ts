@@ -1,10 +1,16 @@
 import { expect, test } from "vitest";
-import { descriptor, health, member, registration, report } from "#test/discovery/support/signed-messages.ts";
+import {
+  announcement,
+  descriptor,
+  health,
+  member,
+  registration,
+  report,
+} from "#test/discovery/support/signed-messages.ts";
 import { parseMessage, reportedText } from "#wire/signed/parse-message.ts";
 
 const token = "0".repeat(48);
 const MALFORMED: Error = expect.objectContaining({ code: "value_malformed" });
-const OFFER = { purpose: "offer", time: 1, call: 1, machine: "a", generation: 0, name: "m", state: "ready" };
 
 const parse = (message: object) => parseMessage(JSON.stringify({ token, ...message }));
 const withPeerUrls = (peerUrls: unknown) => ({ ...registration(1, 1), peerUrls });
@@ -16,7 +22,9 @@ test.for<[string, object]>([
   ["the longest text", descriptor(1, { label: "x".repeat(300) })],
   ["the most peer URLs", withPeerUrls(listUrls(16))],
   ["a learner beside a voter", report(1, 1, { members: [member(1), member(2, { isLearner: true })] })],
-  ["a source for a recovery", { ...OFFER, source: { revision: 0, index: 0 } }],
+  ["a recipient", { ...announcement(1, 1), to: { origin: "https://a", challenge: "" } }],
+  ["a founder's agent port", registration(1, 1, { agentPort: 1 })],
+  ["a member's agent port", report(1, 1, { members: [member(1, { agentPort: 65_535 })] })],
 ])("a message with %s is parsed unchanged", ([, message]) => {
   expect(parse(message)).toStrictEqual({ token, ...message });
 });
@@ -40,7 +48,7 @@ test.for<[string, object]>([
   ["a short nonce", registration(1, 1, { nonce: "0" })],
   ["one member ID twice", report(1, 1, { members: [member(1), member(2, { id: "a1" })] })],
   ["only learners", report(1, 1, { members: [member(1, { isLearner: true })] })],
-  ["null for an object", { ...OFFER, source: null }],
+  ["null for an object", { ...announcement(1, 1), to: null }],
 ])("a message with %s is rejected", ([, message]) => {
   expect(() => parse(message)).toThrow(MALFORMED);
 });

@@ -1,64 +1,60 @@
-/** Finds out whose data a stopped member has, and whether its files prove that it cannot start. It only reads. */
-import { basename } from "node:path";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { type DataPaths, dataPaths } from "#etcd/data-dir/data-paths.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { readMetadata } from "#etcd/wal/contents.ts";
-import { listSegments } from "#etcd/wal/log-reader.ts";
-import { validMarks, walExists } from "#etcd/wal/wal.ts";
-import { EnvironmentError, hasCode } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
-import { readDatabases } from "#node/member/data/read-databases.ts";
-import { type Metadata } from "#wire/proto/metadata.ts";
+/** Reads all of a member's data, to find out whether a recovery can use it, and how new it is. */
+import { statSync } from "node:fs";
+import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
+import type { DataLocation } from "./data-location.ts";
+import { readDatabaseFile } from "./database-file.ts";
+import type { MemberFiles } from "./member-files.ts";
+import { describeData } from "./read-data.ts";
+import { scanDatabase } from "./scan-database.ts";
+import { statData } from "./stat-data.ts";
 
-export type StoredData =
-  | ({ readonly type: "member"; readonly members: readonly Member[] } & Metadata)
-  | { readonly type: "damaged"; readonly reason: string };
-
-/** A file that cannot be read proves nothing about its contents, so its codes are not among these. */
-const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "backend_behind"] as const;
+/** The inspection fails if the files change under this many readings. */
+const READINGS_MAX = 5;
 
 /**
- * Checks the whole log, but only the head of the database. @returns undefined without data.
- * @throws EnvironmentError if a file cannot be read, or if a member runs on the data.
+ * The member may run. A write can make a file look damaged, so damage counts only if two readings find it, and no file
+ * has changed meanwhile. @returns undefined without data. @throws EnvironmentError
  */
-export function inspectData(config: Pick<NodeConfig, "dataDir" | "walDir">): StoredData | undefined {
-  const paths = dataPaths(config);
-  try {
-    return hasMemberData(config) ? readMember(paths) : undefined;
-  } catch (error) {
-    if (!(error instanceof EnvironmentError) || !DAMAGE.some((code) => hasCode(error, code))) throw error;
-    // The log is only in another place than --wal-dir says.
-    if (error.code === "log_gone" && walExists(dataPaths({ ...config, walDir: "" }).wal)) throw error;
-    // The files of a running member change while they are read.
-    lockDataDir(config.dataDir, paths.wal).release();
-    const [problem = ""] = error.message.split("; ");
-    return { type: "damaged", reason: error.code === "log_gone" ? `${problem} (--wal-dir)` : problem };
+export function inspectData(location: DataLocation): StoredData | undefined {
+  let suspected: string | undefined;
+  for (let count = 0; count < READINGS_MAX; count += 1) {
+    const { fingerprint } = statData(location);
+    const data = describeData(location, readContents);
+    if (data?.damage === undefined || statData(location).fingerprint === suspected) return data;
+    suspected = fingerprint;
   }
+  throw new EnvironmentError(
+    "data_dir_in_use",
+    `the data in ${location.dataDir} keeps changing while it is read`,
+    {
+      advice: "try again when the member is less busy",
+    },
+  );
 }
 
-/** Reads the IDs at the head of the log, which may be in use or absent. @throws EnvironmentError wal_corrupt, wal_mismatch */
-export function readIdentity({ wal }: DataPaths): Metadata | undefined {
-  return listSegments(wal).length === 0 ? undefined : readMetadata(wal);
-}
+function readContents(files: MemberFiles, memberId: bigint): DataContents {
+  const { database, lastEntry } = files;
+  let bytes = 0;
+  for (const { data } of files.readEntries(files.appliedIndex)) bytes += data.length;
+  if (database === undefined) return { lastEntry, revision: 1, bytes, writtenAt: 0, leftIds: [] };
 
-function readMember(paths: DataPaths): StoredData {
-  const { snapshots, wal } = paths;
-  const indexes = (ending: string): number[] =>
-    filesEnding(ending, snapshots).map((path) => Number.parseInt(basename(path).split("-").at(-1) ?? "", 16));
-  const [marks, identity] = [validMarks(wal), readMetadata(wal)];
-  const [database] = readDatabases(snapshots).toSorted((a, b) => b.consistentIndex - a.consistentIndex);
-  const needed = Math.max(0, ...indexes(".snap").filter((each) => marks.some(({ index }) => index === each)));
-  // A crash may have interrupted the installation of the leader's database.
-  const isReceived = [...indexes(".snap.db"), ...indexes(".snap.sqlite")].includes(needed);
-  // A database that was never used has no index.
-  const held = database === undefined ? 0 : database.consistentIndex || needed;
-  if (held < needed && !isReceived)
+  const { path } = database;
+  const alarm = encodeAlarmMember({ memberId, alarm: AlarmType.corrupt });
+  if (readDatabaseFile(path, (file) => file.get("alarm", alarm)) !== undefined)
     throw new EnvironmentError(
-      "backend_behind",
-      `the database in ${snapshots} is missing, or older than the snapshot at index ${needed}`,
+      "backend_damaged",
+      `the cluster has raised a CORRUPT alarm for the database ${path}`,
     );
-  return { type: "member", ...identity, members: database?.members ?? [] };
+  const { revision, leftIds } = scanDatabase(path);
+  let writtenAt = 0;
+  // SQLite keeps the newest changes in a second file.
+  for (const file of [path, `${path}-wal`]) {
+    const stats = statSync(file, { throwIfNoEntry: false });
+    if (stats === undefined || stats.size === 0) continue;
+    bytes += stats.size;
+    writtenAt = Math.max(writtenAt, Math.floor(stats.mtimeMs));
+  }
+  return { lastEntry, revision, bytes, writtenAt, leftIds };
 }

@@ -1,13 +1,13 @@
 /** Empties a member's data directory without deleting anything. */
-import { existsSync, mkdtempSync, renameSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { type DataLocation, listAside } from "./data-location.ts";
 
 /**
  * Renames `member` to `aside-TIME-RANDOM/member`, and logs that. The new folder is itself a data directory. It stays
@@ -15,11 +15,7 @@ import type { Logger } from "#lib/log/logger.ts";
  * @returns the new folder.
  * @throws EnvironmentError data_dir_in_use if a member runs on the data; data_dir, data_dir_lock.
  */
-export function moveDataAside(
-  config: Pick<NodeConfig, "dataDir" | "walDir">,
-  reason: string,
-  logger: Pick<Logger, "warn">,
-): string {
+export function moveDataAside(config: DataLocation, reason: string, logger: Pick<Logger, "warn">): string {
   const dataDir = resolve(config.dataDir);
   const { member } = dataPaths({ ...config, dataDir });
   const wal = resolve(dataPaths(config).wal);
@@ -28,12 +24,13 @@ export function moveDataAside(
     const lock = lockDataDir(dataDir, wal);
     try {
       const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
-      const folder = mkdtempSync(join(dataDir, `aside-${time}-`));
+      const folder = findUnfinished(config, wal) ?? mkdtempSync(join(dataDir, `aside-${time}-`));
       const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
       const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
+      syncPath(dataDir);
       // The log goes first. After a crash, a database without a log is refused, but a log alone would start.
-      if (walTo !== undefined) move(wal, walTo);
-      move(member, join(folder, "member"));
+      if (walTo !== undefined) moveDurably(wal, walTo);
+      moveDurably(member, join(folder, "member"));
       logger.warn("moved this member's data aside", { reason, to: folder, "wal-to": walTo });
       return folder;
     } finally {
@@ -46,7 +43,26 @@ export function moveDataAside(
   }
 }
 
-function move(from: string, to: string): void {
+/** Like `moveDataAside`, but creates no folder for a machine without data. @throws also a system error. */
+export function clearData(location: DataLocation, reason: string, logger: Pick<Logger, "warn">): void {
+  const { member, snapshots, wal } = dataPaths(location);
+  const hasData = [snapshots, wal, join(member, "wal")].some((path) => existsSync(path));
+  if (hasData) moveDataAside(location, reason, logger);
+  // Without data, the folder holds only a lock or a registration mark.
+  else rmSync(member, { recursive: true, force: true });
+}
+
+/** Finds the folder of a move that a crash has interrupted after the log, so that the database follows its log. */
+function findUnfinished(location: DataLocation, wal: string): string | undefined {
+  if (existsSync(wal)) return undefined;
+  return listAside(location)
+    .filter((name) => existsSync(`${wal}.${name}`))
+    .map((name) => resolve(location.dataDir, name))
+    .findLast((folder) => !existsSync(join(folder, "member")));
+}
+
+/** Renames a file or a folder, so that it survives a power failure. */
+export function moveDurably(from: string, to: string): void {
   renameSync(from, to);
   for (const folder of new Set([dirname(to), dirname(from)])) syncPath(folder);
 }

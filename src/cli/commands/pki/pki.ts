@@ -63,7 +63,8 @@ const pkiRevoke = defineCommand({
   examples: ["quorate pki revoke pki/alice-client.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir }, files) {
-    if (files.length === 0) throw new UsageError("missing FILE; usage: quorate pki revoke FILE…");
+    if (files.length === 0)
+      throw new UsageError("missing FILE", { advice: "usage: quorate pki revoke FILE…" });
     const authority = openAuthority(dir);
     // Any further certificates in a file are the issuers of the first.
     revoke(

@@ -31,9 +31,9 @@ export const resize = defineCommand({
   argumentWords: [],
   async run(values, [joinUrl = "", given = ""]) {
     if (!/^[1-9]\d{0,8}$/.test(given))
-      throw new UsageError(
-        `the size is ${JSON.stringify(given)}; expected a join URL and a number of members, such as 5`,
-      );
+      throw new UsageError(`the size is ${JSON.stringify(given)}`, {
+        advice: "expected a join URL and a number of members, such as 5",
+      });
     const [size, timeoutMs] = [Number(given), values.timeout];
     const signal = deadlineAfter(timeoutMs);
     const token = signedTokenAt(joinUrl, values, OPEN_TOKEN_SIZE, { signal });

@@ -27,7 +27,7 @@ export function listText(tokens: readonly TokenSummary[], now: number): string {
       `${Math.min(token.registered, token.size)}/${token.size}`,
       roughly(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : roughly(Date.parse(token.expires_at) - now),
-      token.problem && truncate(token.problem.split("; ", 1)[0] ?? "", PROBLEM_LENGTH_MAX),
+      token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),
     ]),
   ]);
 }

@@ -125,7 +125,9 @@ function joinUrlOf(url: string, secretFile: string): string {
 function adminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
   const installed = values.accessKeyFile === "" ? installedUnlessNamed(given) : installedIfReadable(given);
   if (values.accessKeyFile === "" && installed === undefined)
-    throw new UsageError("missing --access-key-file; it needs a key from the service's --admin-key file");
+    throw new UsageError("missing --access-key-file", {
+      advice: "it needs a key from the service's --admin-key file",
+    });
   return serviceClient(values, installed, true);
 }
 

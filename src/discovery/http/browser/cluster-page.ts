@@ -19,6 +19,7 @@ import {
 } from "#discovery/rules/signed/current-members.ts";
 import { descriptorOf } from "#discovery/rules/signed/stored-messages.ts";
 import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
+import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -27,6 +28,7 @@ import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
+import { renderAnnouncementList } from "./announcement-list.ts";
 import { startSection, useSection } from "./command-sections.ts";
 import { ageText, healthLabel, memberHealth, problemsBanner } from "./health-view.ts";
 import { quorateCommand } from "./shell-commands.ts";
@@ -70,6 +72,7 @@ export function clusterPage(view: ClusterView): PageContent {
 ${addressSection(view)}
 <div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(view)}</div>
 ${section("members", "Members", membersOf(view))}
+${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "Registered after the cluster was full", lateOf(view))}
 ${section("start", "Start the members", isClosed(view) ? undefined : startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
@@ -87,14 +90,15 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const { cluster } = view;
   const [voters, size] = [currentVoters(cluster).length, wantedSizeOf(cluster)];
-  const [tone] = healthLabel(health);
-  const title = `The cluster is ${health.state}`;
+  const [tone, label] = healthLabel(health);
+  const title = `The cluster is ${label.toLowerCase()}`;
   const detail = html`${voters} of ${plural(size, "member")} joined. ${ageText(cluster, health, view.now)}`;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
 ${addressSection(view)}
 <div id="notices">${problemsBanner(health, view.root)}${refusalsOf(view, true)}${warningsBanner(view)}</div>
 ${section("members", "Members", currentMembersOf(view, health))}
+${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "", undefined)}
 ${section("start", "Add or replace a machine", startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
@@ -223,11 +227,11 @@ function refusalHistory({ cluster, now }: ClusterView): Markup | "" {
 }
 
 function refusalItem(
-  { name, address, time, reason }: RefusedRegistration,
+  { name, address, time, reason, advice }: RefusedRegistration,
   now: number,
   lengthMax: number,
 ): Markup {
-  return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, lengthMax))}</li>`;
+  return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(formatProblem({ problem: reason, advice }), lengthMax))}</li>`;
 }
 
 function warningsBanner(view: ClusterView): Markup | "" {

@@ -8,6 +8,7 @@ import {
   conditionOf,
   type HealthProblem,
   type HealthVerdict,
+  hasRecentCheck,
 } from "#wire/signed/judge-health.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { badge, banner, type Tone } from "#wire/web/status.ts";
@@ -24,6 +25,10 @@ const BADGES: Readonly<Record<Condition, Parameters<typeof badge>>> = {
   unknown: ["neutral", "Unknown"],
 };
 const GUIDES: Readonly<Record<HealthProblem["kind"], string>> = {
+  split: "lost-quorum",
+  "lost-writes": "lost-quorum",
+  "cannot-report": "monitor",
+  agent: "monitor",
   silent: "monitor",
   quorum: "lost-quorum",
   alarm: "monitor",
@@ -33,11 +38,13 @@ const GUIDES: Readonly<Record<HealthProblem["kind"], string>> = {
   vacancy: "replace",
 };
 
-/** Red means that the cluster rejects writes. */
-export function healthLabel({ state, problems: [worst] }: HealthVerdict): [Tone, string] {
+/** Red means that the cluster rejects or loses writes. */
+export function healthLabel({ state, problems }: HealthVerdict): [Tone, string] {
   if (state === "healthy") return ["good", "Healthy"];
   if (state === "silent") return ["warning", "Silent"];
-  return [worst?.kind === "quorum" || worst?.kind === "alarm" ? "bad" : "warning", "Degraded"];
+  if (problems[0]?.kind === "split") return ["bad", "Split"];
+  const isBad = problems.some(({ kind }) => kind === "quorum" || kind === "alarm" || kind === "lost-writes");
+  return [isBad ? "bad" : "warning", "Degraded"];
 }
 
 /** The age of the verdict, and of the last backup. */
@@ -69,12 +76,12 @@ export function problemsBanner(verdict: HealthVerdict, root: string): Markup | "
 }
 
 /** The facts and the badge of a member's row. A silent cluster's members have no known condition. */
-export function memberHealth(cluster: Cluster, { state }: HealthVerdict, id: string): Markup {
+export function memberHealth(cluster: Cluster, verdict: HealthVerdict, id: string): Markup {
   const report = reportOf(cluster);
   const { name, isLearner } = report?.members.find((each) => each.id === id) ?? {};
   if (name === "") return badge("pending", "Not started");
   const { version, dbBytes, certificate } = report?.health?.members.find((each) => each.id === id) ?? {};
-  const condition = report === undefined || state === "silent" ? "unknown" : conditionOf(report, id);
+  const condition = report === undefined || !hasRecentCheck(verdict) ? "unknown" : conditionOf(report, id);
   const facts = [
     isLearner && condition !== "learner" && "Learner",
     version && `etcd ${version}`,

@@ -52,6 +52,8 @@ export interface CommandContext {
 interface Launch {
   readonly program: string;
   readonly flags: readonly string[];
+  /** Whether `quorate join` starts the program. */
+  readonly hasAgent?: boolean;
   readonly note?: string | undefined;
 }
 
@@ -59,12 +61,9 @@ interface Launch {
 const DECLARED_SHOWN_MAX = 7;
 
 const NODE = "quorate node";
-const JOIN = "quorate join";
-/** Without the variable, `quorate node` would start a cluster of its own, so the shell stops that command. */
 const SIGNED_LAUNCHES: readonly Launch[] = [
-  { program: JOIN, flags: [] },
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: the shell expands it
-  { program: NODE, flags: ['--discovery "${JOIN_URL:?}"'] },
+  { program: "etcd", flags: [], hasAgent: true },
+  { program: NODE, flags: [], hasAgent: true },
 ];
 const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
 const NO_ETCD_NEEDED =
@@ -224,22 +223,22 @@ function declaration({ token, size }: Cluster, context: CommandContext): StartMe
   };
 }
 
-function commandOf(program: string, isLocal: boolean): string {
-  if (program === JOIN) return `${quorateCommand(isLocal)} join --discovery "$JOIN_URL" -- etcd`;
-  return program === NODE ? `${quorateCommand(isLocal)} node` : "etcd";
+function formatCommand(program: string, hasAgent: boolean, quorate: string): string {
+  if (hasAgent) return `${quorate} join --discovery "$JOIN_URL" -- ${program}`;
+  return program === NODE ? `${quorate} node` : "etcd";
 }
 
 /** `quorate node` comes first, because it works without an installed etcd. */
 function together(launches: readonly Launch[], members: readonly PlannedMember[]): readonly StartCommand[] {
   return launches
     .toSorted((a, b) => Number(b.program === NODE) - Number(a.program === NODE))
-    .map(({ program, flags, note }) => ({
+    .map(({ program, flags, note, hasAgent = false }) => ({
       program,
       note: program === NODE ? `${NO_ETCD_NEEDED} ${note ?? ""}`.trim() : note,
       commands: [
         {
           name: undefined,
-          text: startTogether(commandOf(program, true), flags, members),
+          text: startTogether(formatCommand(program, hasAgent, quorateCommand(true)), flags, members),
         },
       ],
     }));
@@ -247,13 +246,18 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
 
 /** @param advertise Returns the host that a member advertises for its declared host. */
 function separately(
-  { program, flags, note }: Launch,
+  { program, flags, note, hasAgent = false }: Launch,
   members: readonly PlannedMember[],
   advertise = (host: string): string => host,
 ): StartCommand {
   const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
     name: member.name,
-    text: startOne(commandOf(program, false), flags, member, advertise(member.host)),
+    text: startOne(
+      formatCommand(program, hasAgent, quorateCommand(false)),
+      flags,
+      member,
+      advertise(member.host),
+    ),
   }));
   return { program, note, commands };
 }

@@ -96,8 +96,7 @@ function tableOf(view: ListView): Markup {
 function rowOf(cluster: Cluster, { root, now }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
   const [hash, name] = [tokenHash(cluster.token), label ?? domain];
-  // A refusal's advice follows a semicolon.
-  const reason = truncate(problemOf(cluster, now)?.text.split("; ")[0] ?? "", REASON_LENGTH_MAX);
+  const reason = truncate(problemOf(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
   const { state, checkedAt } = healthOf(cluster, now) ?? {};
   const age =
     checkedAt === undefined || state === "silent"

@@ -1,12 +1,15 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
+
 import { html } from "hono/html";
 import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
 import { currentMembers, healthOf, isFollowed } from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { formatProblem } from "#lib/errors.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { ageText, memberHealth, problemsBanner } from "../browser/health-view.ts";
 import { dateText } from "../browser/time-text.ts";
 import { discoveryUrlOf } from "../key-path.ts";
@@ -45,12 +48,14 @@ export function tokenPage(cluster: Cluster, root: string, notice: Markup | "", n
   }).filter(([, value]) => value !== undefined);
   const members = currentMembers(cluster).slice(0, MEMBERS_MAX);
   const hidden = currentMembers(cluster).length - members.length;
+  const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
 <h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summaryOf(cluster))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
-${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(problem.text))) : ""}
+${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
 ${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && memberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
+${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined
       ? ""

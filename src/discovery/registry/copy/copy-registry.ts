@@ -82,7 +82,8 @@ async function transfer(
   if (!stored.equals(sent))
     throw new EnvironmentError(
       "copy_differs",
-      `the copy in ${target.location} (${stored.summary}) differs from its source (${sent.summary}); copy again with the version of quorate that wrote the source`,
+      `the copy in ${target.location} (${stored.summary}) differs from its source (${sent.summary})`,
+      { advice: "copy again with the version of quorate that wrote the source" },
     );
   if (!isLive) await refuseChanging(source);
   await target.publish({ serial: source.serial + jump, indexFloor: source.indexFloor + jump });
@@ -91,8 +92,7 @@ async function transfer(
 
 async function refuseChanging(source: CopySource): Promise<void> {
   if (await source.isChanging())
-    throw new RefusedError(
-      "source_in_use",
-      `the source ${source.location} is still in use; stop every \`quorate serve\` that uses it, or add --live to copy it without its later changes`,
-    );
+    throw new RefusedError("source_in_use", `the source ${source.location} is still in use`, {
+      advice: "stop every `quorate serve` that uses it, or add --live to copy it without its later changes",
+    });
 }

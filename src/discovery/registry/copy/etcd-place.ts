@@ -35,8 +35,12 @@ export class EtcdPlace {
   async *tokens(revision: number): AsyncGenerator<CopiedToken> {
     for await (const { token, record } of scanTokens((query) => this.range(query), this.layout, revision)) {
       if (record === undefined) {
-        const reason = `the token with the hash ${tokenHash(token)} is unreadable; upgrade quorate, or delete the token's key`;
-        throw new StoreError("registry_corrupt", this.location, reason);
+        throw new StoreError(
+          "registry_corrupt",
+          this.location,
+          `the token with the hash ${tokenHash(token)} is unreadable`,
+          { advice: "upgrade quorate, or delete the token's key" },
+        );
       }
       yield record;
     }
@@ -49,8 +53,10 @@ export class EtcdPlace {
       } catch (cause) {
         if (!(cause instanceof EtcdError)) throw cause;
         if (cause.outcome === "unknown" && attempt < ATTEMPTS_MAX) continue;
-        const reason = `${cause.message}; ${adviceFor(cause)}, and repeat the command`;
-        throw new StoreError("copy_failed", this.location, reason, { cause });
+        throw new StoreError("copy_failed", this.location, cause.message, {
+          advice: `${adviceFor(cause)}, and repeat the command`,
+          cause,
+        });
       }
     }
   }

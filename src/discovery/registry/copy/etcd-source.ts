@@ -14,7 +14,9 @@ export async function openEtcdSource(place: EtcdPlace): Promise<CopySource> {
   const { indexFloor, serialBase } = parseMeta((await place.range({ key: layout.meta, revision })).pairs[0]);
   // A mistyped prefix must not produce empty backups.
   if (updated === undefined && (await place.range({ key: layout.wallClock })).count === 0)
-    throw new RefusedError("registry_missing", `there is no registry ${location}; check the prefix`);
+    throw new RefusedError("registry_missing", `there is no registry ${location}`, {
+      advice: "check the prefix",
+    });
   return {
     location,
     count: (await place.range({ ...layout.tokens, countOnly: true, revision })).count,

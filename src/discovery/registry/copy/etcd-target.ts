@@ -100,7 +100,10 @@ export class EtcdTarget implements CopyTarget {
     if (pairs.every(({ key }) => ignored.includes(key) || key.startsWith(activity.key))) return;
     throw new RefusedError(
       "target_not_empty",
-      `the target is not empty: ${this.location} has ${plural(count, "key")}; choose another prefix, or see what uses this one with \`etcdctl get --keys-only --prefix ${prefix}\``,
+      `the target is not empty: ${this.location} has ${plural(count, "key")}`,
+      {
+        advice: `choose another prefix, or see what uses this one with \`etcdctl get --keys-only --prefix ${prefix}\``,
+      },
     );
   }
 
@@ -133,7 +136,8 @@ export class EtcdTarget implements CopyTarget {
   #inUse(): RefusedError {
     return new RefusedError(
       "target_in_use",
-      `a front end or another copy wrote to the target ${this.location}; stop it, and repeat the command`,
+      `a front end or another copy wrote to the target ${this.location}`,
+      { advice: "stop it, and repeat the command" },
     );
   }
 }

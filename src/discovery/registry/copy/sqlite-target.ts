@@ -91,10 +91,9 @@ export class SqliteTarget implements CopyTarget {
 function refuseOccupied(file: string, purpose: Purpose): void {
   const found = [...(purpose === "registry" ? [file] : []), `${file}-wal`].find((path) => existsSync(path));
   if (found !== undefined)
-    throw new RefusedError(
-      "target_not_empty",
-      `the target is not empty: ${found} exists; move it away, or choose another target`,
-    );
+    throw new RefusedError("target_not_empty", `the target is not empty: ${found} exists`, {
+      advice: "move it away, or choose another target",
+    });
 }
 
 /** SQLite keeps a tombstone in the row of its former cluster. */

@@ -6,7 +6,7 @@ import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { clientServices } from "#wire/client/client-services.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdError, listFailures } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { type Keyspace, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
@@ -97,9 +97,11 @@ async function checkPermission(keyspace: Keyspace, prefix: string, permission: P
   await keyspace.txn({ compare: [], success: [], failure }, ATTEMPT_MS);
 }
 
-/** The message of a failed connection has one part for each endpoint. */
-function isPermanent({ outcome, message }: EtcdError): boolean {
-  return outcome === "rejected" || message.split("; ").every((part) => tlsAdvice(part) !== undefined);
+function isPermanent(error: EtcdError): boolean {
+  return (
+    error.outcome === "rejected" ||
+    listFailures(error).every(({ message }) => tlsAdvice(message) !== undefined)
+  );
 }
 
 function tlsAdvice(message: string): string | undefined {
@@ -108,12 +110,10 @@ function tlsAdvice(message: string): string | undefined {
 
 function explain(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
   const code = cause.outcome === "rejected" ? "store_denied" : "store_unreachable";
-  return new StoreError(
-    code,
-    storeLocation(options),
-    `${cause.message}; ${adviceFor(cause, options, permission)}`,
-    { cause },
-  );
+  return new StoreError(code, storeLocation(options), cause.message, {
+    advice: adviceFor(cause, options, permission),
+    cause,
+  });
 }
 
 function adviceFor(error: EtcdError, { user, prefix }: EtcdStoreOptions, permission: Permission): string {

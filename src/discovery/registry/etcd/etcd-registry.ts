@@ -223,7 +223,7 @@ export class EtcdRegistry implements Registry {
     this.#link.checkUp();
     const create: Decide<Cluster> = (state) => {
       if (state !== undefined)
-        throw this.#link.error("registry_corrupt", "a new token already exists; try again");
+        throw this.#link.error("registry_corrupt", "a new token already exists", { advice: "try again" });
       return { result: cluster, states: [cluster], events: lastIndexOfNew(cluster) - BASE_INDEX };
     };
     try {

@@ -17,22 +17,19 @@ export function parseMeta(pair: Pair | undefined): Meta {
   if (pair === undefined) return { format: FORMAT, indexFloor: BASE_INDEX, serialBase: 1 };
   const { format, indexFloor, serialBase, ...unknown } = parseJsonObject(pair.value) ?? {};
   if ("unfinishedCopy" in unknown)
-    throw new StoreError(
-      "registry_unfinished",
-      pair.key,
-      "a copy to this prefix has not finished; wait for `quorate registry copy`, or repeat it",
-    );
+    throw new StoreError("registry_unfinished", pair.key, "a copy to this prefix has not finished", {
+      advice: "wait for `quorate registry copy`, or repeat it",
+    });
   if (typeof format === "number" && format > FORMAT)
     throw new StoreError(
       "registry_newer",
       pair.key,
-      `it has format ${format}, but this version reads format ${FORMAT}; upgrade quorate`,
+      `it has format ${format}, but this version reads format ${FORMAT}`,
+      { advice: "upgrade quorate" },
     );
   if (format !== FORMAT || !Number.isSafeInteger(indexFloor) || !Number.isSafeInteger(serialBase))
-    throw new StoreError(
-      "registry_foreign",
-      pair.key,
-      "the prefix holds another program's data; choose another --store-prefix",
-    );
+    throw new StoreError("registry_foreign", pair.key, "the prefix holds another program's data", {
+      advice: "choose another --store-prefix",
+    });
   return { ...unknown, format, indexFloor: Number(indexFloor), serialBase: Number(serialBase) };
 }

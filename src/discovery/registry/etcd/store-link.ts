@@ -1,8 +1,8 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { hasCode, messageOf } from "#lib/errors.ts";
+import { type AdviceOptions, hasCode, messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { EtcdError, OTHER_CLUSTER_ADVICE } from "#wire/etcd/etcd-error.ts";
+import { EtcdError, listFailures, OtherClusterError } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   Keyspace,
@@ -63,12 +63,12 @@ export class StoreLink {
     if (this.#outage !== undefined) throw this.#outage.error;
   }
 
-  error(code: ErrorCode, reason: string, cause?: unknown): StoreError {
-    return new StoreError(code, this.layout.prefix, reason, { cause });
+  error(code: ErrorCode, problem: string, options?: AdviceOptions): StoreError {
+    return new StoreError(code, this.layout.prefix, problem, options);
   }
 
   unreachable(cause?: unknown): StoreError {
-    return this.error(UNREACHABLE, "its etcd cluster does not respond; try again", cause);
+    return this.error(UNREACHABLE, "its etcd cluster does not respond", { advice: "try again", cause });
   }
 
   readonly range = async (query: RangeQuery): Promise<RangeResult> => {
@@ -104,7 +104,7 @@ export class StoreLink {
       const compare = [{ key, modRevision: pair?.modRevision ?? 0 }];
       if ((await this.write({ compare, success: [{ type: "put", key, value }] })).succeeded) return;
     }
-    throw this.error("registry_busy", `other front ends keep changing ${key}; try again`);
+    throw this.error("registry_busy", `other front ends keep changing ${key}`, { advice: "try again" });
   }
 
   async tryLock(): Promise<HeldLock | undefined> {
@@ -133,7 +133,8 @@ export class StoreLink {
   probeFailed(error: StoreError): void {
     if (hasCode(error, UNREACHABLE) && ++this.#failedProbes < FAILED_PROBES_MAX) return;
     const reason = messageOf(error.cause ?? error);
-    const kind = reason.includes(OTHER_CLUSTER_ADVICE) ? OTHER_CLUSTER_ADVICE : error.code;
+    const failures = error.cause instanceof EtcdError ? listFailures(error.cause) : [];
+    const kind = failures.some((each) => each instanceof OtherClusterError) ? "other_cluster" : error.code;
     if (!this.#logged.has(kind))
       this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
     this.#logged.add(kind);
@@ -168,13 +169,14 @@ export class StoreLink {
   #translate(error: unknown): unknown {
     if (!(error instanceof EtcdError)) return error;
     if (error.is("noSpace"))
-      return this.error(
-        "registry_full",
-        "its etcd cluster is out of space; compact and defragment it, then run `etcdctl alarm disarm`",
-        error,
-      );
+      return this.error("registry_full", "its etcd cluster is out of space", {
+        advice: "compact and defragment it, then run `etcdctl alarm disarm`",
+        cause: error,
+      });
     if (error.outcome !== "rejected") return this.unreachable(error);
-    return this.error("registry_rejected", `its etcd cluster rejected a request: ${error.message}`, error);
+    return this.error("registry_rejected", `its etcd cluster rejected a request: ${error.message}`, {
+      cause: error,
+    });
   }
 }
 

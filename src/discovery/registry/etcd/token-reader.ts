@@ -162,7 +162,8 @@ export class TokenReader {
     if (!isUnreadable(version)) return version.record;
     throw this.#link.error(
       "registry_corrupt",
-      `the token's value at revision ${version.modRevision} is damaged or from a newer version; upgrade quorate or use a new token`,
+      `the token's value at revision ${version.modRevision} is damaged or from a newer version`,
+      { advice: "upgrade quorate or use a new token" },
     );
   }
 }

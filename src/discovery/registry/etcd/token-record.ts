@@ -42,11 +42,11 @@ const member = objectWith({
   connection: optional(isText),
 });
 
-function envelope(...purposes: Purpose[]): Check {
+function envelope(purpose: Purpose): Check {
   const isEnvelope = objectWith({ key: isText, message: isText, signature: isText });
   return (value) => {
     try {
-      return isEnvelope(value) && purposes.includes(anyMessageIn(value as Envelope).purpose);
+      return isEnvelope(value) && anyMessageIn(value as Envelope).purpose === purpose;
     } catch {
       return false;
     }
@@ -57,9 +57,10 @@ const signed = objectWith({
   descriptor: optional(envelope("descriptor")),
   registrations: listOf(envelope("registration")),
   report: optional(envelope("report")),
-  recovery: optional(listOf(envelope("rollCall", "offer", "order"))),
+  announcements: optional(listOf(envelope("announcement"))),
   reportedAt: optional(isTime),
   reportedFrom: optional(isText),
+  announcingUntil: optional(isTime),
   busyUntil: optional(isTime),
 });
 
@@ -79,7 +80,18 @@ const cluster = objectWith({
   ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
   idempotencyHash: optional(isText),
   parametersHash: optional(isText),
-  refusals: optional(listOf(objectWith({ time: isTime, name: isText, address: isText, reason: isText }))),
+  refusals: optional(
+    listOf(
+      objectWith({
+        time: isTime,
+        name: isText,
+        address: isText,
+        reason: isText,
+        advice: optional(isText),
+        code: optional(isText),
+      }),
+    ),
+  ),
   members: listOf(member),
   removed: listOf(
     objectWith({

@@ -100,7 +100,8 @@ export class TokenSwapper {
   uncertain(): StoreError {
     return this.#link.error(
       "registry_uncertain",
-      "its etcd cluster did not confirm the change, which may still take effect; try again",
+      "its etcd cluster did not confirm the change, which may still take effect",
+      { advice: "try again" },
     );
   }
 

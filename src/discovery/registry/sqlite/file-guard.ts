@@ -26,7 +26,8 @@ export class FileGuard {
       throw new StoreError(
         "registry_replaced",
         this.#path,
-        "its files were deleted or replaced while the service was running; move them back, or stop the service and restore a backup",
+        "its files were deleted or replaced while the service was running",
+        { advice: "move them back, or stop the service and restore a backup" },
       );
     }
     try {

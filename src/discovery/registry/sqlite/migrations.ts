@@ -45,12 +45,14 @@ export function refuseForeign(
   if (!empty && application !== APPLICATION_ID)
     throw new EnvironmentError(
       "registry_foreign",
-      `registry ${path}: it is an SQLite database of another program; choose another --data-dir`,
+      `registry ${path}: it is an SQLite database of another program`,
+      { advice: "choose another --data-dir" },
     );
   if (version > newest)
     throw new EnvironmentError(
       "registry_newer",
-      `registry ${path}: it has format ${version}, but this version supports formats up to ${newest}; upgrade quorate or choose another --data-dir`,
+      `registry ${path}: it has format ${version}, but this version supports formats up to ${newest}`,
+      { advice: "upgrade quorate or choose another --data-dir" },
     );
 }
 

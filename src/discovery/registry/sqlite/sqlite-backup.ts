@@ -32,13 +32,14 @@ export async function backUpSqlite(
   indexJump = INDEX_JUMP,
 ): Promise<BackupCounts> {
   if (!existsSync(registry))
-    throw new RefusedError(
-      "registry_missing",
-      `there is no registry ${registry}; set --data-dir to the service's data directory`,
-    );
+    throw new RefusedError("registry_missing", `there is no registry ${registry}`, {
+      advice: "set --data-dir to the service's data directory",
+    });
   // A running service would keep writing to the replaced, unlinked file.
   if (existsSync(target) && isSameFile(registry, target))
-    throw new UsageError(`${target} is the registry itself; choose another file for the backup`);
+    throw new UsageError(`${target} is the registry itself`, {
+      advice: "choose another file for the backup",
+    });
   let part: PartialFile | undefined;
   try {
     part = new PartialFile(target);

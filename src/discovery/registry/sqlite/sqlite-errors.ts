@@ -3,27 +3,43 @@ import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.
 import { StoreError } from "../store.ts";
 
 const ADVICE: SqliteAdvice = {
-  diskFull: ["disk_full", "; no acknowledged data was lost"],
-  readOnly: ["registry_read_only", " for the user that runs quorate, or choose another --data-dir"],
-  denied: ["registry_unwritable", " for the user that runs quorate, or choose another --data-dir"],
-  badPath: ["registry_unwritable", "; choose another --data-dir"],
-  missing: ["registry_unwritable", " and cannot be created; choose another --data-dir"],
-  inUse: ["registry_in_use", ", probably a second quorate; stop it or choose another --data-dir"],
-  notDatabase: [
-    "registry_not_a_database",
-    "; move it away to start an empty registry, or restore it from a backup",
-  ],
-  damaged: [
-    "registry_corrupt",
-    "; stop quorate and restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",
-  ],
-  io: ["disk_error", ""],
+  diskFull: { code: "disk_full", advice: "; no acknowledged data was lost" },
+  readOnly: {
+    code: "registry_read_only",
+    advice: " for the user that runs quorate, or choose another --data-dir",
+  },
+  denied: {
+    code: "registry_unwritable",
+    advice: " for the user that runs quorate, or choose another --data-dir",
+  },
+  badPath: { code: "registry_unwritable", advice: "choose another --data-dir" },
+  missing: {
+    code: "registry_unwritable",
+    detail: " and cannot be created",
+    advice: "choose another --data-dir",
+  },
+  inUse: {
+    code: "registry_in_use",
+    detail: ", probably a second quorate",
+    advice: "stop it or choose another --data-dir",
+  },
+  notDatabase: {
+    code: "registry_not_a_database",
+    advice: "move it away to start an empty registry, or restore it from a backup",
+  },
+  damaged: {
+    code: "registry_corrupt",
+    advice: "stop quorate and restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",
+  },
+  io: { code: "disk_error" },
 };
 
 /** Wraps an error that the environment caused, and returns any other error unchanged. */
 export function toEnvironmentError(error: unknown, path: string): unknown {
   const failure = explainSqliteError(error, ADVICE);
-  return failure === undefined ? error : new StoreError(failure.code, path, failure.reason, { cause: error });
+  return failure === undefined
+    ? error
+    : new StoreError(failure.code, path, failure.problem, { advice: failure.advice, cause: error });
 }
 
 /** Runs synchronous work on the file at `path`. @throws the result of `toEnvironmentError`. */

@@ -68,7 +68,10 @@ function prepareFile(path: string): void {
   if (isNew && existsSync(getPartialPath(path)))
     throw new EnvironmentError(
       "registry_unfinished",
-      `registry ${path}: a copy to this directory has not finished; wait for \`quorate registry copy\`, or repeat it; to start without its tokens, delete ${getPartialPath(path)}`,
+      `registry ${path}: a copy to this directory has not finished`,
+      {
+        advice: `wait for \`quorate registry copy\`, or repeat it; to start without its tokens, delete ${getPartialPath(path)}`,
+      },
     );
   closeSync(openSync(path, "a+", FILE_MODE));
   // The name of a new file is durable only after its folder is synced.
@@ -127,10 +130,9 @@ export function preallocateWal(path: string): void {
  */
 export function checkIntegrity(db: Database.Database, path: string, bytesMax = CHECKED_BYTES_MAX): void {
   const damaged = (what: string): never => {
-    throw new EnvironmentError(
-      "registry_corrupt",
-      `registry ${path}: it is damaged (${what}); restore it from a backup, or recover what is left with \`sqlite3 FILE .recover\``,
-    );
+    throw new EnvironmentError("registry_corrupt", `registry ${path}: it is damaged (${what})`, {
+      advice: "restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",
+    });
   };
   const pages = Number(db.pragma("page_count", { simple: true }));
   const pageBytes = Number(db.pragma("page_size", { simple: true }));

@@ -7,24 +7,21 @@ import {
   type Descriptor,
   isNewer,
   type Message,
-  RECOVERY_MESSAGES_MAX,
-  RECOVERY_VALID_MS,
-  type RecoveryMessage,
   type Report,
   type SignedRegistration,
   sameMembers,
 } from "#wire/signed/messages.ts";
-import { type Cluster, isSealed, type SignedMessages, type Token, type Tombstone } from "../cluster.ts";
+import { type Cluster, isSealed, type SignedCluster, type Token, type Tombstone } from "../cluster.ts";
 import {
   checkSize,
   createCluster,
   deletionOf,
   isCluster,
-  type Moment,
   type Outcome,
   type Rules,
   refuseGone,
   registerMember,
+  type SignedMoment,
   type TokenState,
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
@@ -33,23 +30,17 @@ import { parsePeerUrl } from "../peer-url.ts";
 import { refuse } from "../refusal.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
 import { placesOf, usePrepaidMessage } from "../stored-size.ts";
+import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { wantedSizeOf } from "./current-members.ts";
-import { anyMessageIn, descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
+import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
 /** A report after this pause is free. Where the store keeps old versions, the sender pays for more frequent ones. */
 const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
 
-export interface SignedMoment extends Moment {
-  /** The system's clock in milliseconds since 1970, as in the Date header. `now` ignores a correction for an hour. */
-  readonly systemNow: number;
-}
-
-type Live = Cluster & { readonly signed: SignedMessages };
-
 /** Returns false for a custom token that took this name before signed tokens existed. */
-export function isSignedCluster(state: TokenState): state is Live {
+export function isSignedCluster(state: TokenState): state is SignedCluster {
   return isCluster(state) && state.signed !== undefined;
 }
 
@@ -86,10 +77,8 @@ export function acceptMessage(
       return follow(rules, state, message, request, moment);
     case "deletion":
       return retire(rules, state, message, moment);
-    case "rollCall":
-    case "offer":
-    case "order":
-      return relay(state, message, request, moment);
+    case "announcement":
+      return acceptAnnouncement(rules, state, message, request.envelope, moment);
     default:
       return message satisfies never;
   }
@@ -113,7 +102,7 @@ function create(
   }
   const { token, size, label, domain, clientPort, srvName } = message;
   const settings = { size, label, clientPort, srvName, domain };
-  const cluster: Live = {
+  const cluster: SignedCluster = {
     ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
     kind: "signed",
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
@@ -142,7 +131,7 @@ export function registerRequestOf(
 }
 
 function register(
-  cluster: Live,
+  cluster: SignedCluster,
   message: SignedRegistration,
   { envelope, from }: SignedRequest,
   moment: SignedMoment,
@@ -172,17 +161,19 @@ function register(
 
 function follow(
   rules: Rules,
-  cluster: Live,
+  cluster: SignedCluster,
   report: Report,
   { envelope, from }: SignedRequest,
-  { now, nextIndex }: Moment,
+  moment: SignedMoment,
 ): Outcome {
+  const { now, nextIndex } = moment;
   const last = reportOf(cluster);
   if (last !== undefined && !isNewer(report, last))
     refuse(
       "report_stale",
       `the token has report ${last.sequence} of generation ${last.generation}, so report ${report.sequence} of generation ${report.generation} is not newer; read the token and the members again`,
     );
+  checkClock(report, moment);
   if (last !== undefined && last.clusterId !== report.clusterId) checkThisLife(cluster, report);
   // A lower --max-size must not stop the reports of an existing cluster.
   if (report.size !== wantedSizeOf(cluster)) checkSize(rules, report.size);
@@ -196,18 +187,15 @@ function follow(
     for (const url of peerUrls) parsePeerUrl(url);
     for (const url of clientUrls) parsePeerUrl(url, "client");
   }
-  // A report of the next generation ends a recovery.
-  const { recovery: relayed = [], ...kept } = cluster.signed;
-  const recovery = relayed.filter(
-    (each) => last?.generation === report.generation && anyMessageIn(each).time > now - RECOVERY_VALID_MS,
-  );
+  const { announcements: stored, ...kept } = cluster.signed;
+  const announcements = dropExpired(stored, moment.systemNow);
   const state = {
     ...cluster,
     expiresAt: expiryAfterReport(rules, cluster, now),
     sealedIndex: cluster.sealedIndex ?? nextIndex,
     signed: {
       ...kept,
-      ...(recovery.length > 0 && { recovery }),
+      ...(announcements && { announcements }),
       report: envelope,
       reportedAt: now,
       reportedFrom: from,
@@ -221,41 +209,14 @@ function follow(
   return { state, isPrepaid: isFree, events: hasSameRecords ? 0 : 1 };
 }
 
-/** Keeps a message of a recovery for the operator and the machines, which alone interpret it. */
-function relay(
-  cluster: Live,
-  message: RecoveryMessage,
-  { envelope }: SignedRequest,
-  moment: SignedMoment,
-): Outcome {
-  checkClock(message, moment);
-  const slotOf = (each: Message): string => (each.purpose === "offer" ? each.machine : each.purpose);
-  const { recovery: all = [] } = cluster.signed;
-  const earlier = all.find((each) => slotOf(anyMessageIn(each)) === slotOf(message));
-  if (earlier !== undefined && anyMessageIn(earlier).time >= message.time) return { state: cluster };
-  // A roll call makes all earlier offers obsolete, and their replays must not use up its places.
-  const call = all.map(anyMessageIn).find(({ purpose }) => purpose === "rollCall");
-  if (message.purpose === "offer" && message.call < (call?.time ?? 0)) return { state: cluster };
-  const others = all.filter(
-    (each) => each !== earlier && !(message.purpose === "rollCall" && anyMessageIn(each).purpose === "offer"),
-  );
-  const offers = others.filter((each) => anyMessageIn(each).purpose === "offer").length;
-  if (message.purpose === "offer" && offers >= RECOVERY_MESSAGES_MAX - 2)
-    refuse(
-      "too_many_members",
-      `${offers} machines have answered the roll call; stop the spare ones, and run \`quorate recover\` again`,
-    );
-  return { state: { ...cluster, signed: { ...cluster.signed, recovery: [...others, envelope] } } };
-}
-
 /** @param isFree Whether the change is prepaid without using one of the token's prepaid messages. */
-function prepay(state: Live, isFree: boolean, now: number): Outcome {
+function prepay(state: SignedCluster, isFree: boolean, now: number): Outcome {
   const busyUntil = isFree ? undefined : usePrepaidMessage(state.signed.busyUntil, now);
   if (busyUntil === undefined) return { state, isPrepaid: isFree };
   return { state: { ...state, signed: { ...state.signed, busyUntil } }, isPrepaid: true };
 }
 
-function retire(rules: Rules, cluster: Live, deletion: Deletion, moment: SignedMoment): Outcome {
+function retire(rules: Rules, cluster: SignedCluster, deletion: Deletion, moment: SignedMoment): Outcome {
   checkClock(deletion, moment);
   checkThisLife(cluster, deletion);
   return { state: deletionOf(rules, cluster, moment.now), events: 1 };
@@ -281,7 +242,9 @@ function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): vo
 }
 
 /** A token that was deleted and created again must not obey a replayed message of its earlier life. */
-function checkThisLife(cluster: Cluster, { purpose, time }: Message): void {
+function checkThisLife(cluster: Cluster, { purpose, time, to }: Message): void {
+  // `checkRecipient` has a better proof, which does not compare two clocks.
+  if (to !== undefined) return;
   const createdAt = descriptorOf(cluster)?.time ?? 0;
   if (time >= createdAt) return;
   refuse(

@@ -1,11 +1,18 @@
 /** A cluster as it is today: its last report, or else its founders. Pure. */
 import { clusterId, formatId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
-import { type HealthVerdict, judgeHealth } from "#wire/signed/judge-health.ts";
+import {
+  addAnnouncedFaults,
+  dropCutOff,
+  type HealthVerdict,
+  isFault,
+  judgeHealth,
+  UNREPORTED,
+} from "#wire/signed/judge-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
 import { memberIdOf } from "../member-id.ts";
-import { messageIn, reportOf } from "./stored-messages.ts";
+import { listAnnouncements, messageIn, reportOf } from "./stored-messages.ts";
 
 /** The member IDs of a signed token's founders depend on all registrations, so the stored ones are provisional. */
 export function withFinalIds(cluster: Cluster): Cluster {
@@ -51,10 +58,15 @@ export function isFollowed({ signed }: Cluster): boolean {
   return signed?.report !== undefined;
 }
 
-/** Undefined until the cluster has reported. @param now Milliseconds since 1970. */
+/** Undefined until the cluster has reported, or announced a fault. @param now Milliseconds since 1970. */
 export function healthOf(cluster: Cluster, now: number): HealthVerdict | undefined {
   const report = reportOf(cluster);
-  return report && judgeHealth(report, cluster.signed?.reportedAt ?? 0, now);
+  // A fault that has expired without being withdrawn leaves the cluster silent.
+  if (report === undefined && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
+  const verdict =
+    report === undefined ? UNREPORTED : judgeHealth(report, cluster.signed?.reportedAt ?? 0, now);
+  const announcements = listAnnouncements(cluster, now);
+  return addAnnouncedFaults(verdict, report ? dropCutOff(announcements, report, verdict) : announcements);
 }
 
 /** Undefined while a founder has not registered, because members that start through DNS compute other IDs. */

@@ -1,6 +1,15 @@
 /** Reads the messages that a signed token has stored. They were verified when they arrived. Pure. */
 import { assert } from "#lib/assert.ts";
-import type { Descriptor, Envelope, Message, MessageOf, Purpose, Report } from "#wire/signed/messages.ts";
+import {
+  type Announcement,
+  type Descriptor,
+  type Envelope,
+  isLive,
+  type Message,
+  type MessageOf,
+  type Purpose,
+  type Report,
+} from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import type { Cluster } from "../cluster.ts";
 
@@ -28,4 +37,11 @@ export function descriptorOf({ signed }: Pick<Cluster, "signed">): Descriptor | 
 /** The last report. Undefined for an open token, and until the cluster has reported. */
 export function reportOf({ signed }: Cluster): Report | undefined {
   return signed?.report && messageIn("report", signed.report);
+}
+
+/** Lists the announcements that hold at `now`, in milliseconds since 1970. At the time 0, none has expired. */
+export function listAnnouncements({ signed }: Cluster, now: number): Announcement[] {
+  return (signed?.announcements ?? [])
+    .map((each) => messageIn("announcement", each))
+    .filter((each) => isLive(each, now));
 }

@@ -57,16 +57,16 @@ export function checkEtcdData(
   throw new EnvironmentError(
     "version_too_low",
     `invalid downgrade; server version is lower than determined cluster version: ${snapshots} holds data ` +
-      `of etcd ${newer} and was not modified. This member supports up to ${newestVersion} (--cluster-version). ` +
-      "Start that etcd again and run `etcdctl downgrade enable`, one minor version at a time",
+      `of etcd ${newer} and was not modified. This member supports up to ${newestVersion} (--cluster-version)`,
+    { advice: "start that etcd again and run `etcdctl downgrade enable`, one minor version at a time" },
   );
 }
 
 function versionOfSnapshot(folder: string, { data }: Snapshot): string | undefined {
   const cluster = clusterIn(data);
   if (!(cluster instanceof RefusedError)) return cluster.version;
-  const message = `cannot use the newest snapshot in ${folder}: ${cluster.message}`;
-  throw new EnvironmentError("snap_open", message, { cause: cluster });
+  const problem = `cannot use the newest snapshot in ${folder}: ${cluster.problem}`;
+  throw new EnvironmentError("snap_open", problem, { advice: cluster.advice, cause: cluster });
 }
 
 function versionSetBy({ type, data }: Entry): string | undefined {

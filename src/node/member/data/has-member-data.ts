@@ -18,10 +18,10 @@ export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): b
     filesEnding(".snap", snapshots).length > 0 ||
     readDatabases(snapshots).some(({ consistentIndex }) => consistentIndex > 0);
   if (!isUsed) return false;
-  throw new EnvironmentError(
-    "log_gone",
-    `${snapshots} contains a member's data, but ${wal} has no log; if the log is elsewhere, set ` +
+  throw new EnvironmentError("log_gone", `${snapshots} contains a member's data, but ${wal} has no log`, {
+    advice:
+      "if the log is elsewhere, set " +
       "--wal-dir; if a restore was interrupted, restore again into an empty data directory; if the log is lost, " +
       "remove this member from the cluster and add it again with an empty data directory",
-  );
+  });
 }

@@ -10,6 +10,7 @@ import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
 import { createWal, openWal, validMarks, walExists } from "#etcd/wal/wal.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import { standaloneLog } from "#node/membership/force-new-cluster.ts";
@@ -115,7 +116,7 @@ async function reopen(
   const { nodeId: memberId, clusterId } = contents.metadata;
   const { hardState, entries } = contents;
   if (!config.forceNewCluster)
-    log.info("restarting local member", {
+    log.info(MSG.memberRestarting, {
       "cluster-id": formatId(clusterId),
       "local-member-id": formatId(memberId),
       "commit-index": hardState.commit,
@@ -167,7 +168,7 @@ async function forceNewCluster(
 async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
   const { memberId, clusterId, isNew, members } = bootstrap;
   const log = options.logger.named("node/member/data/open-data");
-  log.info("starting local member", {
+  log.info(MSG.memberStarting, {
     "local-member-id": formatId(memberId),
     "cluster-id": formatId(clusterId),
   });

@@ -30,6 +30,7 @@ interface NewMember {
   /** Maps the snapshot's revision to the first one of the new cluster. All earlier ones count as compacted. */
   readonly bumpTo: ((latest: number) => number) | undefined;
   readonly clearsAlarms?: boolean;
+  readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
 
 /** Writes the log last, because a directory without a log does not count as a member's. @returns the revision. */
@@ -41,6 +42,7 @@ export async function restoreMember({
   walDir,
   bumpTo: bump,
   clearsAlarms = false,
+  omitsRevision,
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
   for (const folder of [snapshots, dirname(walDir)]) makeDataFolder(folder);
@@ -70,6 +72,7 @@ export async function restoreMember({
       confState: confStateJson(confState),
       bumpTo,
       clearsAlarms,
+      omitsRevision,
     };
     const { chunks } = layOutFile(restoredBuckets(reader, restoring));
     await writeFileDurably(join(snapshots, "db"), 0o600, chunks());

@@ -5,6 +5,7 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { failureText } from "#wire/client/failure-text.ts";
@@ -82,7 +83,7 @@ export class StreamReader {
       const reason = failureText(error);
       if (action === "dial") this.#link.picker.unreachable(url);
       else
-        this.#log("warn", "lost TCP streaming connection with remote peer", {
+        this.#log("warn", MSG.streamLost, {
           ...this.#about,
           error: reason,
         });
@@ -119,7 +120,7 @@ export class StreamReader {
         ? new MessageDecoder(messageBytesMax)
         : new MsgAppDecoder(id, this.#link.id, messageBytesMax);
     this.#link.activate();
-    this.#log("info", "established TCP streaming connection with remote peer", this.#about);
+    this.#log("info", MSG.streamEstablished, this.#about);
     const counters = this.#link.counters;
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {

@@ -4,6 +4,7 @@
  */
 
 import type { ServerResponse } from "node:http";
+import { MSG } from "#lib/log/log-messages.ts";
 import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
@@ -85,7 +86,7 @@ export class StreamWriter {
     response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
     response.on("error", (error) => this.#lost(attached, "write", error.message));
     if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", this.#about);
-    this.#log("info", "established TCP streaming connection with remote peer", this.#about);
+    this.#log("info", MSG.streamEstablished, this.#about);
     this.#link.activate();
   }
 
@@ -172,7 +173,7 @@ export class StreamWriter {
     if (this.#detach()) this.#link.context.sink.reportUnreachable(this.#link.id);
     this.#link.deactivate(action, STREAM_NAMES[this.#type], reason);
     this.#link.counters.sentFailures += 1;
-    this.#log("warn", "lost TCP streaming connection with remote peer", this.#about);
+    this.#log("warn", MSG.streamLost, this.#about);
   }
 
   /** @returns true if unsent messages were lost. */

@@ -1,4 +1,5 @@
 /** Creates the token provider that `--auth-token` and `--auth-token-ttl` select. */
+import { MSG } from "#lib/log/log-messages.ts";
 import { JwtTokens } from "./jwt-tokens.ts";
 import { SimpleTokens } from "./simple-tokens.ts";
 import { parseTokenFlag } from "./token-flag.ts";
@@ -22,6 +23,6 @@ export function openAuthTokens(
     return { simple: undefined, jwt: new JwtTokens(options) };
   }
   if (options.type === "none") return { simple: undefined, jwt: undefined };
-  warn("simple token is not cryptographically signed", {});
+  warn(MSG.simpleTokenUnsigned, {});
   return { simple: new SimpleTokens(ttlSeconds * 1000), jwt: undefined };
 }

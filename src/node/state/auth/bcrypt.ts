@@ -56,8 +56,8 @@ function loadAddon(): Bcrypt | EnvironmentError {
   } catch (error) {
     return new EnvironmentError(
       "no_bcrypt",
-      `this member cannot hash or check passwords, because @node-rs/bcrypt did not load on ${process.platform}-${process.arch}; reinstall quorate with its optional dependencies, and restart it`,
-      { cause: error },
+      `this member cannot hash or check passwords, because @node-rs/bcrypt did not load on ${process.platform}-${process.arch}`,
+      { advice: "reinstall quorate with its optional dependencies, and restart it", cause: error },
     );
   }
 }

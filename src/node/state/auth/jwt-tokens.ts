@@ -7,7 +7,7 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
-import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { type AdviceOptions, EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Caller } from "./caller.ts";
@@ -111,7 +111,7 @@ function read(file: string): Buffer {
   try {
     return readFileSync(file);
   } catch (cause) {
-    throw unusable(file, messageOf(cause), cause);
+    throw unusable(file, messageOf(cause), { cause });
   }
 }
 
@@ -121,7 +121,7 @@ function parseKey(file: string, signMethod: string, parse: () => KeyObject): Key
   try {
     key = parse();
   } catch (cause) {
-    throw unusable(file, "it is not a PEM key of the expected type", cause);
+    throw unusable(file, "it is not a PEM key of the expected type", { cause });
   }
   const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
   const curve = CURVES[signMethod];
@@ -130,10 +130,10 @@ function parseKey(file: string, signMethod: string, parse: () => KeyObject): Key
       throw unusable(file, `${signMethod} requires a key on the curve ${curve}`);
   } else if (key.asymmetricKeyType !== "rsa") throw unusable(file, `${signMethod} requires an RSA key`);
   else if (modulusLength < RSA_BITS_MIN)
-    throw unusable(file, `it has ${modulusLength} bits; use at least ${RSA_BITS_MIN}`);
+    throw unusable(file, `it has ${modulusLength} bits`, { advice: `use at least ${RSA_BITS_MIN}` });
   return key;
 }
 
-function unusable(file: string, why: string, cause?: unknown): EnvironmentError {
-  return new EnvironmentError("key_file", `cannot use the key of --auth-token in ${file}: ${why}`, { cause });
+function unusable(file: string, why: string, options?: AdviceOptions): EnvironmentError {
+  return new EnvironmentError("key_file", `cannot use the key of --auth-token in ${file}: ${why}`, options);
 }

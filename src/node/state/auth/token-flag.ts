@@ -3,7 +3,7 @@
  * Source: etcd `server/auth/store.go` (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
  */
 
-import { messageOf, UsageError } from "#lib/errors.ts";
+import { type AdviceOptions, messageOf, UsageError } from "#lib/errors.ts";
 import { parseGoDuration } from "#lib/go/duration.ts";
 
 const TTL_DEFAULT_MS = 300_000;
@@ -53,7 +53,9 @@ export function parseTokenFlag(flag: string): TokenFlag {
 function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = options.get("sign-method") ?? "";
   if (!METHODS.test(signMethod))
-    throw invalid(flag, `"${signMethod}" is not a valid sign-method; use one such as RS256, ES384 or HS512`);
+    throw invalid(flag, `"${signMethod}" is not a valid sign-method`, {
+      advice: "use one such as RS256, ES384 or HS512",
+    });
   return {
     type: "jwt",
     signMethod,
@@ -74,6 +76,6 @@ function ttlOf(flag: string, ttl: string): number {
 }
 
 /** The message starts with etcd's text. */
-function invalid(flag: string, why: string): UsageError {
-  return new UsageError(`auth: invalid auth options: --auth-token ${flag}: ${why}`);
+function invalid(flag: string, why: string, options?: AdviceOptions): UsageError {
+  return new UsageError(`auth: invalid auth options: --auth-token ${flag}: ${why}`, options);
 }

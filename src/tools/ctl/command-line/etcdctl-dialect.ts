@@ -38,7 +38,7 @@ function flagError(problem: FlagProblem): FlagError {
       return new FlagError(`bad flag syntax: ${problem.argument}`);
     case "unknownFlag":
       if (problem.letters === undefined)
-        return new FlagError(`unknown flag: --${problem.name}`, problem.hint.slice(2));
+        return new FlagError(`unknown flag: --${problem.name}`, problem.hint);
       return new FlagError(
         `unknown shorthand flag: '${problem.name}' in -${problem.letters}`,
         "put -- before an argument that begins with -",

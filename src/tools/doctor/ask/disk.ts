@@ -16,7 +16,7 @@ import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
 import { listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
 import { RecordType } from "#etcd/wal/record.ts";
-import { REPLACE } from "#etcd/wal/wal-error.ts";
+
 import { codeOf, messageOf } from "#lib/errors.ts";
 import type { ConfChange } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
@@ -101,7 +101,7 @@ function readLog(directory: string): LogFacts {
     }
     return { identity, ...(isWhole && last > 0 && { members: membersAfter(changes.values()) }) };
   } catch (failure) {
-    return { identity, damage: expectedFailure(failure).message.replace(`; ${REPLACE}`, "") };
+    return { identity, damage: expectedFailure(failure).problem };
   }
 }
 

@@ -18,11 +18,11 @@ export async function askSignedToken(service: TokenService, token: string): Prom
     if (failure instanceof RefusedError) return failure;
     throw failure;
   });
-  let wrongClock: string | undefined;
+  let wrongClock: SignedFacts["wrongClock"];
   try {
     reader.checkClock();
   } catch (failure) {
-    wrongClock = expectedFailure(failure).message;
+    wrongClock = expectedFailure(failure);
   }
   // A redirect would let the service send this machine to any address in its network.
   const http: TokenService["http"] = {

@@ -6,6 +6,7 @@ import type { Member } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "../ask/health.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
+import type { FindingCode } from "../finding-code.ts";
 import { hostOf } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
 
@@ -62,7 +63,7 @@ function connectionFailure(
   label: string,
   { endpoint: { url }, member, voters }: EndpointInput,
 ): Finding {
-  const remedies: Record<ProbeFailure["type"], readonly [code: string, fix: string]> = {
+  const remedies: Record<ProbeFailure["type"], readonly [code: FindingCode, fix: string]> = {
     refused: [
       "member_down",
       "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",

@@ -1,11 +1,14 @@
 /** Judges a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
+
 import { excerpt } from "#client/http/excerpt.ts";
 import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
 import type { About } from "#wire/discovery/about.ts";
+import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
 import { dayOf } from "#wire/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
+import type { FindingCode } from "../finding-code.ts";
 import { isLoopback } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
 
@@ -95,7 +98,7 @@ function judgeTls(
   const renew = about?.acme
     ? `the renewal has failed, and ${LOG} says why`
     : "replace the certificate at the load balancer, or in --cert-file";
-  const fixes: Readonly<Record<string, string>> = {
+  const fixes: Partial<Record<FindingCode, string>> = {
     certificate_authority:
       "serve the whole chain of a public CA; for a private CA, pass --cacert here, and set SSL_CERT_FILE for etcd",
     certificate_name_missing: `use a name that the certificate has, or get one for ${host}`,
@@ -158,7 +161,7 @@ function* judgeExposure(facts: OutsideFacts): Generator<Finding> {
       "set --private-metrics, and let any proxy on the server send X-Forwarded-For",
     );
   if (!url.startsWith("https:")) return;
-  if (about.acme && !(challenge?.status === 404 && challenge.body.includes("no such challenge")))
+  if (about.acme && !(challenge?.status === 404 && challenge.body.includes(NO_CHALLENGE)))
     yield error(
       "port_80_closed",
       `port 80 of ${host} ${challenge === undefined ? "does not respond" : "belongs to another server"}, so the certificate cannot be renewed`,

@@ -7,6 +7,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
 import type { PeerAnswer, PeerFacts } from "../ask/peers.ts";
 import { answering, error, type Finding, type ReportSection } from "../finding.ts";
+import type { FindingCode } from "../finding-code.ts";
 import { hostOf } from "../hosts.ts";
 import { judgeCertificate } from "./certificate.ts";
 import { judgeClocks } from "./clocks.ts";
@@ -98,7 +99,7 @@ function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
 
 function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
   const host = hostOf(peer.url);
-  const remedies: Record<ProbeFailure["type"], readonly [code: string, fix: string]> = {
+  const remedies: Record<ProbeFailure["type"], readonly [code: FindingCode, fix: string]> = {
     refused: [
       "peer_refused",
       "start that member; if it is running, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",

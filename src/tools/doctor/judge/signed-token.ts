@@ -1,10 +1,17 @@
 /** Finds the reasons why machines cannot found or join a cluster with a signed token. */
+
 import { memberValue } from "#client/registration/initial-cluster.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { type HealthProblem, judgeHealth } from "#wire/signed/judge-health.ts";
+import {
+  dropCutOff,
+  type HealthProblem,
+  judgeHealth,
+  listAnnouncedFaults,
+} from "#wire/signed/judge-health.ts";
+import { isLive } from "#wire/signed/messages.ts";
 import { error, errorFrom, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
 import { ADOPT_AGAIN } from "./listing.ts";
 import { judgeService, type ServiceFacts } from "./service.ts";
@@ -13,8 +20,8 @@ import { type ExaminedMember, judgeToken } from "./token.ts";
 export interface SignedFacts {
   readonly type: "signed";
   readonly state: VerifiedState | RefusedError;
-  /** The error text, if this machine's clock differs from the service's. */
-  readonly wrongClock: string | undefined;
+  /** Set if this machine's clock differs from the service's. */
+  readonly wrongClock: Problem | undefined;
   readonly service: ServiceFacts | undefined;
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -23,9 +30,12 @@ export interface SignedFacts {
 const NEW_TOKEN = "for a new cluster, get a new join URL with `quorate new --signed`";
 
 const REMEDIES: Readonly<Record<Exclude<HealthProblem["kind"], "vacancy">, string>> = {
-  silent:
-    'check that the members run under `quorate join` or `quorate node`, and look for "cannot report" in their logs',
+  silent: "check that the members run under `quorate join`; `quorate status` shows why they cannot report",
   quorum: "start the stopped members, or see `quorate docs cluster/lost-quorum`",
+  split: "run `quorate status`, and see `quorate docs cluster/lost-quorum`",
+  "lost-writes": "run `quorate status`, which says where that data is",
+  "cannot-report": "run `quorate status`, which says what to do",
+  agent: "start that member with `quorate join`, and open its --agent-port to the other members",
   alarm: "see `quorate docs cluster/monitor`",
   member: "start that member, or boot a new machine with the same start command",
   certificate: "renew the certificate",
@@ -43,7 +53,17 @@ export function judgeSignedToken(
       ? { seen: url, findings: [readFailure(state)] }
       : judgeState(state, facts, self);
   const clock = wrongClock === undefined ? [] : [errorFrom("token_clock", wrongClock)];
-  return { name: "token", seen, findings: [...clock, ...findings] };
+  const announced = state instanceof RefusedError ? [] : judgeAnnouncements(state, facts.now);
+  return { name: "token", seen, findings: [...clock, ...announced, ...findings] };
+}
+
+/** These need neither the secret nor a route to the agents. They have the codes that the agents' own answers would give. */
+function judgeAnnouncements({ announcements = [], report }: VerifiedState, now: number): readonly Finding[] {
+  const live = announcements.filter((each) => isLive(each, now));
+  const relevant = report ? dropCutOff(live, report, judgeHealth(report, now, now)) : live;
+  return listAnnouncedFaults(relevant).map(({ kind, text }) =>
+    error(kind === "quorum" ? "no-quorum" : kind, text, REMEDIES[kind]),
+  );
 }
 
 /** Names the way out if most members are gone. @param peers One for each peer URL, without a stopped examined member. */
@@ -67,7 +87,7 @@ export function judgeMajority(
   ];
 }
 
-function readFailure({ code, message }: RefusedError): Finding {
+function readFailure({ code, problem, advice }: RefusedError): Finding {
   if (code === "token_unknown")
     return error(
       "token_unknown",
@@ -76,7 +96,7 @@ function readFailure({ code, message }: RefusedError): Finding {
     );
   if (code === "token_retired")
     return error("token_deleted", "the token was deleted", `to bring it back, ${ADOPT_AGAIN}; ${NEW_TOKEN}`);
-  return errorFrom(code === "bad_signature" ? "token_forged" : "token_foreign", message);
+  return errorFrom(code === "bad_signature" ? "token_forged" : "token_foreign", { problem, advice });
 }
 
 function judgeState(
@@ -106,9 +126,19 @@ function judgeState(
         ...health,
         ...(fault === undefined
           ? []
-          : [errorFrom("cannot_heal", `a new machine could not replace a member: ${fault}`)]),
+          : [
+              error(
+                "cannot_heal",
+                `a new machine could not replace a member: ${fault}`,
+                "correct that setting on each member, and restart them one at a time",
+              ),
+            ]),
         ...current.map(({ kind, text }) =>
-          (kind === "quorum" || kind === "alarm" ? error : warning)(`cluster_${state}`, text, REMEDIES[kind]),
+          (kind === "quorum" || kind === "alarm" ? error : warning)(
+            state === "silent" ? "cluster_silent" : "cluster_degraded",
+            text,
+            REMEDIES[kind],
+          ),
         ),
         ...judgeSize(size),
       ],
@@ -138,7 +168,7 @@ function judgeState(
   const incomplete = error(
     "token_incomplete",
     `the cluster is waiting for ${plural(missing, "founder")}`,
-    `start each with \`quorate join\` or \`quorate node\` before ${iso(foundUntil)}; if it already runs, its log says why it waits`,
+    `start each with \`quorate join\` before ${iso(foundUntil)}; if it already runs, its log says why it waits`,
   );
   return {
     seen: `signed, ${seen}`,

@@ -1,4 +1,5 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
+
 import { isIP } from "node:net";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -11,13 +12,14 @@ import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
+import type { FindingCode } from "../finding-code.ts";
 import { hostOf, listedMembers } from "../hosts.ts";
 import { expectedFailure } from "../node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
 
 /** Doctor's code and advice for each code of the node's errors. */
-const FINDINGS: Partial<Record<ErrorCode, readonly [code: string, fix: string]>> = {
+const FINDINGS: Partial<Record<ErrorCode, readonly [code: FindingCode, fix: string]>> = {
   initial_cluster: [
     "initial_cluster",
     "use the form --initial-cluster=infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380,…",

@@ -49,7 +49,7 @@ export function withLocalPaths(config: NodeConfig, { localPath }: LaunchSite): N
     ...Object.fromEntries(keys.map((key) => [key, object[key] && (localPath(object[key]) ?? object[key])])),
   });
   return {
-    ...translate(config, ["dataDir", "walDir", "secretFile"]),
+    ...translate(config, ["dataDir", "walDir"]),
     clientTls: translate(config.clientTls, TLS_FILES),
     peerTls: translate(config.peerTls, TLS_FILES),
     discoveryV3: config.discoveryV3 && translate(config.discoveryV3, ["caFile", "certFile", "keyFile"]),

@@ -1,36 +1,34 @@
-/** Makes the dry run of `quorate join` or `quorate node`, with the member's own credentials. */
+/** Makes the dry run of `quorate join`, with the member's own credentials. */
 
-import { credentialsIn } from "#agent/member/cluster-access.ts";
-import { type Explanation, Joiner } from "#agent/membership/joiner.ts";
+import { explainJoin } from "#agent/explain-join.ts";
+import type { Explanation } from "#agent/explain-start.ts";
+import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
+import type { JoinCommand } from "#agent/member/read-join-command.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Launch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
-import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
+import { serviceTlsOf } from "../read-wrapper.ts";
 
 const IF_IT_FAILS = "see `quorate docs cluster/replace if-it-fails`";
 
-/** @param isStopped False if the examined member may already listen on its peer URLs. */
+/** @param config Has the paths on this machine. */
 export async function tryJoiner(
+  join: JoinCommand,
   config: NodeConfig,
   launch: Launch,
-  isStopped: boolean,
 ): Promise<ReportSection> {
   const local = (path: string): string => path && (launch.site.localPath(path) ?? path);
   try {
-    const wrapper = readWrapper(launch);
-    const given = wrapper ?? credentialsIn(launch.environment);
-    const joiner = new Joiner({
-      config: { ...config, discoveryTls: serviceTlsOf(config, launch) },
+    const { credentials: given, token } = join.settings;
+    const settings: AgentSettings = {
+      ...join.settings,
+      member: toMemberSettings(config),
       credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
-      markDir: wrapper === undefined ? config.dataDir : dataPaths(config).member,
-      listens: !isStopped,
-      logger: silentLogger,
-      signal: new AbortController().signal,
-    });
-    const explanation = await joiner.explain();
+      token: { ...token, secretFile: local(token.secretFile), tls: serviceTlsOf(config, launch) },
+    };
+    const explanation = await explainJoin({ ...join, settings }, silentLogger);
     return {
       name: "join",
       seen: explanation.lines.slice(1).join("; "),
@@ -54,6 +52,6 @@ function findingOf(name: string, { type, lines: [decision] }: Explanation): Find
       what,
       `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (see \`quorate docs cluster/replace resize-the-cluster\`)`,
     );
-  if (type === "wait") return error("join_blocked", what, IF_IT_FAILS);
+  if (type === "wait" || type === "exit") return error("join_blocked", what, IF_IT_FAILS);
   return warning("join_pending", what, `start ${name}, or leave it running`);
 }

@@ -1,82 +1,47 @@
-import { closeSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { inspectData } from "#agent/member/data/inspect-data.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { createWal } from "#etcd/wal/wal.ts";
-import { makeDirectory } from "#lib/files/make-directory.ts";
-import { silentLogger } from "#lib/log/logger.ts";
-import { EntryType } from "#raft/message.ts";
-import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { readData } from "#agent/member/data/read-data.ts";
+import { LEFT_KEY } from "#agent/rules/join-record.ts";
+import { createDatabase, OLD_MEMBER, storeMember } from "#test/agent/jobs/stored-machine.ts";
+import { putOf } from "#test/node/state/mvcc/support/requests.ts";
+import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 
-const IDENTITY = { nodeId: 3n, clusterId: 7n };
-const SNAPSHOT = "0000000000000001-0000000000000002.snap";
-
-/** A member with a snapshot at index 2. */
-async function memberData() {
-  const config = { dataDir: temporaryFolder(), walDir: "" };
-  const { wal: directory, snapshots } = dataPaths(config);
-  makeDirectory(snapshots);
-  const entries = [1, 2].map((index) => ({
-    type: EntryType.normal,
-    term: 1,
-    index,
-    data: new Uint8Array(99).fill(1),
-  }));
-  const options = { directory, logger: silentLogger, unsafeNoFsync: true, segmentBytes: 4096 };
-  const wal = await createWal(options, IDENTITY, { entries, hardState: { term: 1, vote: 0n, commit: 2 } });
-  await wal.mark({ index: 2, term: 1, confState: undefined });
-  await wal.close();
-  writeFileSync(join(snapshots, SNAPSHOT), "");
-  const [db, segment] = [join(snapshots, "db"), join(directory, "0000000000000000-0000000000000000.wal")];
-  await writeBbolt(db, fill(3, 2));
-  return { config, db, segment, snapshots, directory };
-}
-
-type Files = Awaited<ReturnType<typeof memberData>>;
-
-function overwrite({ segment }: Files): void {
-  const file = openSync(segment, "r+");
-  writeSync(file, "XXXX", 150);
-  closeSync(file);
-}
-
-test.for<[string, (files: Files) => unknown, string]>([
-  ["a changed byte in the log", overwrite, "the log is damaged"],
-  ["a missing log", ({ directory }) => rmSync(directory, { recursive: true }), "has no log"],
-  ["a truncated database", ({ db }) => truncateSync(db, 9000), "is damaged"],
-  ["a missing database", ({ db }) => rmSync(db), "is missing, or older"],
-  [
-    "a database that is older than the snapshot",
-    ({ db }) => writeBbolt(db, fill(3, 1)),
-    "is missing, or older",
-  ],
-])("%s proves that a member's data is damaged", async ([, harm, reason]) => {
-  const files = await memberData();
-  expect(inspectData(files.config)).toEqual({ type: "member", ...IDENTITY, members: [] });
-  await harm(files);
-  expect(inspectData(files.config)).toEqual({
-    type: "damaged",
-    reason: expect.stringContaining(reason) as string,
+test("an inspection finds the last uncommitted entry, and the database's revision and departed members", async () => {
+  const { location } = await storeMember({
+    applied: [{ put: putOf(LEFT_KEY, "a1") }, { put: putOf(LEFT_KEY, "a1 nonsense b2") }],
+    pending: [{ put: putOf("a") }],
+  });
+  expect(inspectData(location)?.contents).toMatchObject({
+    lastEntry: { term: 2, index: 4 },
+    revision: 3,
+    leftIds: ["a1", "b2"],
   });
 });
 
-test("the traces of a crash are no damage", async () => {
-  const { config, db, segment, snapshots } = await memberData();
-  await writeBbolt(db, fill(3, 1));
-  writeFileSync(join(snapshots, "0000000000000002.snap.db"), "");
-  expect(inspectData(config)?.type).toBe("member");
-  truncateSync(segment, 200);
-  expect(inspectData(config)?.type).toBe("member");
+test("an entry counts if it has reached the database before the log", async () => {
+  const { location, db } = await storeMember({ applied: [{ put: putOf("a") }] });
+  writeFileSync(db, await createDatabase([{ put: putOf("a") }, { put: putOf("b") }]));
+  expect(inspectData(location)?.contents?.lastEntry).toEqual({ term: 2, index: 3 });
 });
 
-test("a wrong --wal-dir, or files that are in use, prove no damage", async () => {
-  const files = await memberData();
-  expect(() => inspectData({ ...files.config, walDir: temporaryFolder() })).toThrow("--wal-dir");
-  overwrite(files);
-  const lock = lockDataDir(files.config.dataDir);
-  expect(() => inspectData(files.config)).toThrow("is in use");
-  lock.release();
+test("a CORRUPT alarm counts as damage only for the member that it names", async () => {
+  const findDamage = async (memberId: bigint): Promise<string | undefined> => {
+    const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.corrupt };
+    return inspectData((await storeMember({ applied: [{ alarm }] })).location)?.damage;
+  };
+  expect(await findDamage(OLD_MEMBER.id)).toContain("CORRUPT");
+  expect(await findDamage(1n)).toBeUndefined();
+});
+
+test("an inspection finds a damaged page of keys, and still names the members", async () => {
+  const { location, db } = await storeMember({ applied: [{ put: putOf("needle", "v".repeat(5000)) }] });
+  const bytes = readFileSync(db);
+  const page = bytes.indexOf("needle") & ~4095;
+  writeFileSync(db, bytes.fill(0, page, page + 4096));
+  expect(readData(location)).not.toHaveProperty("damage");
+  expect(inspectData(location)).toMatchObject({
+    damage: expect.stringContaining("page") as string,
+    members: [{ name: "default" }],
+  });
 });

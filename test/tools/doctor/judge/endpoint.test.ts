@@ -56,7 +56,7 @@ test("doctor explains a server that is not a member's client endpoint", () => {
     "endpoint_foreign: http://10.0.0.1:2379 is not an etcd endpoint",
   );
   expect(findingText(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
-  const other = { code: "endpoint_peer_port", what: "is a peer port", fix: "use the client port" };
+  const other = { code: "endpoint_peer_port", what: "is a peer port", fix: "use the client port" } as const;
   expect(findingText(CONNECTED, "Protocol error", other)).toBe(
     "endpoint_peer_port: http://10.0.0.1:2379 is a peer port; use the client port",
   );

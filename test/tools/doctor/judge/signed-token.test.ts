@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { verifyState } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { checked, DAY_MS, down } from "#test/discovery/support/signed-messages.ts";
+import { announcement, checked, DAY_MS, down } from "#test/discovery/support/signed-messages.ts";
 import { freePort } from "#test/support/ports.ts";
 import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
 import { judgeListing, type Listing } from "#tools/doctor/judge/listing.ts";
@@ -35,7 +35,12 @@ test.for<[string, SignedFacts["state"], string, string]>([
     "token_unknown",
     "quorate adopt --discovery",
   ],
-  ["a forged message", new RefusedError("bad_signature", "forged; move it"), "token_forged", "move it"],
+  [
+    "a forged message",
+    new RefusedError("bad_signature", "forged", { advice: "move it" }),
+    "token_forged",
+    "move it",
+  ],
 ])("doctor reports a signed token with %s", ([, state, code, fix]) => {
   const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now: 10 };
   const { findings } = judgeSignedToken("", facts, undefined);
@@ -57,11 +62,7 @@ test.for([
     });
     const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now: 10 };
     const found = diagnoseToken("", facts, undefined, {});
-    const sections = await diagnosePeers(
-      found,
-      { tls: openTlsFiles(NO_TLS) },
-      { tls: NO_TLS, timeoutMs: 5000 },
-    );
+    const sections = await diagnosePeers(found, { tls: openTlsFiles(NO_TLS) }, { timeoutMs: 5000 });
     expect(sections.flatMap(({ findings }) => findings.map(({ code }) => code))).toEqual(codes);
   },
 );
@@ -116,4 +117,17 @@ test.for<[string, Partial<Health>, number, string[]]>([
   );
   expect(findings.map(({ severity, code }) => `${severity} ${code}`)).toEqual(codes);
   expect(seen).toMatch(/checked \w+ ago$/);
+});
+
+test("doctor reports an announced fault without the secret, until the announcement expires", () => {
+  const announcements = [key.sign(announcement(1, 1, "cannot-report")), key.sign(announcement(1, 2))];
+  const state = verifyState(key.token, { report: key.sign(checked(0, 1, {})), announcements });
+  const judgeAt = (now: number) =>
+    judgeSignedToken(
+      "",
+      { type: "signed", state, wrongClock: undefined, service: undefined, now },
+      undefined,
+    );
+  expect(judgeAt(2).findings).toMatchObject([{ code: "cannot-report", severity: "error" }]);
+  expect(judgeAt(DAY_MS).findings).toMatchObject([{ code: "cluster_silent" }]);
 });

@@ -1,0 +1,87 @@
+/** Assembles `quorate join`: connects the supervisor to a real disk, network, token and child process. */
+import { setMaxListeners } from "node:events";
+import { messageOf } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
+import { explainJoin } from "./explain-join.ts";
+import { keepBackingUp } from "./jobs/keep-backing-up.ts";
+import { ChildProgram } from "./member/process/child-program.ts";
+import { resolveProgram } from "./member/process/spawn-member.ts";
+import { withAgentLock } from "./member/process/with-agent-lock.ts";
+import type { JoinCommand } from "./member/read-join-command.ts";
+import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
+import { type Outcome, Supervisor } from "./supervisor.ts";
+import { openToken, withPipedSecret } from "./token/open-token.ts";
+import { createUpkeep } from "./upkeep/create-upkeep.ts";
+
+export class Agent {
+  readonly #command: JoinCommand;
+  readonly #logger: Logger;
+  readonly #program: ChildProgram;
+
+  constructor(command: JoinCommand, logger: Logger) {
+    const { settings } = command;
+    this.#command = { ...command, settings: { ...settings, token: withPipedSecret(settings.token) } };
+    this.#logger = logger;
+    this.#program = new ChildProgram(this.#command, logger);
+  }
+
+  /** Runs until the member exits, the cluster turns out to be full, or `stopping` aborts. @throws RefusedError, EnvironmentError */
+  async run(stopping: AbortSignal): Promise<Outcome> {
+    const { etcd, config, settings, hasJoinUrl } = this.#command;
+    const logger = this.#logger;
+    const ended = new AbortController();
+    const signal = AbortSignal.any([stopping, ended.signal]);
+    setMaxListeners(0, signal);
+    resolveProgram(etcd.memberSettings.argv[0] ?? "");
+    if (hasJoinUrl) checkFirstStart(settings, signal);
+    try {
+      return await withAgentLock(config.dataDir, logger, () =>
+        hasJoinUrl ? this.#supervise(signal) : runBootstrapOnly({ config, logger, signal }, this.#program),
+      );
+    } catch (error) {
+      if (stopping.aborted) return { type: "exit", code: 0 };
+      throw error;
+    } finally {
+      this.forward("SIGKILL");
+      ended.abort();
+    }
+  }
+
+  /** The dry run. @returns the decision and its reasons. */
+  async explain(): Promise<readonly string[]> {
+    const { config, settings, hasJoinUrl } = this.#command;
+    const { signal } = new AbortController();
+    if (!hasJoinUrl) return explainBootstrapOnly({ config, logger: this.#logger, signal });
+    const { lines } = await explainJoin(this.#command, this.#logger);
+    try {
+      openToken(settings.token, signal);
+      return lines;
+    } catch (error) {
+      return [...lines, `this member cannot report: ${messageOf(error)}`];
+    }
+  }
+
+  /** Sends a signal to the member. @returns false if no member runs. */
+  forward(signal: NodeJS.Signals): boolean {
+    return this.#program.forward(signal);
+  }
+
+  async #supervise(signal: AbortSignal): Promise<Outcome> {
+    const { settings } = this.#command;
+    if (settings.member.forceNewCluster) {
+      this.#logger.warn(
+        "ignoring --force-new-cluster, which would remove the other members; with a join URL, run `quorate recover` instead",
+      );
+    }
+    const { machine, port } = createMachine(settings, this.#program, this.#logger);
+    const token = createTokenReader(settings, signal);
+    const supervisor = new Supervisor(machine, token, createUpkeep(settings, keepBackingUp));
+    try {
+      await port.open(supervisor, (fault) => supervisor.setFault("port", fault));
+      return await supervisor.run(signal);
+    } finally {
+      await port.close();
+    }
+  }
+}

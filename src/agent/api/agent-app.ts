@@ -1,0 +1,161 @@
+/** The routes of the agent's port and of its local socket. */
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import type { HttpBindings } from "@hono/node-server";
+import { type Context, Hono, type MiddlewareHandler } from "hono";
+import type { ContentfulStatusCode } from "hono/utils/http-status";
+import * as v from "valibot";
+import { readBody } from "#lib/bytes/read-body.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { EnvironmentError, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentApi } from "../ports/agent-api.ts";
+import type { MachineStatus } from "../rules/machine-status.ts";
+import { ATTEMPT, GREETING, INSPECTION_QUERY, RECOVERY_ORDER, type Schema } from "./schemas.ts";
+import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
+
+interface Caller {
+  /** Whether it may give orders. */
+  readonly isTrusted: boolean;
+  readonly hasSent: (body: Buffer) => boolean;
+  /** Returns the headers that tell it whose response this is. */
+  readonly signResponse: (status: number, body: string) => Record<string, string>;
+}
+
+interface Env {
+  readonly Bindings: HttpBindings;
+  readonly Variables: { caller: Caller };
+}
+
+export type AgentApp = Hono<Env>;
+
+/** A longer request is rejected. */
+const REQUEST_BYTES_MAX = 4 * 1024 * 1024;
+/** An older connection ends with its next response, so that a revoked or expired certificate stops working. */
+const CONNECTION_AGE_MS_MAX = 300_000;
+const REJECTION_STATUSES: Partial<Record<ErrorCode, ContentfulStatusCode>> = {
+  malformed_message: 400,
+  bad_signature: 403,
+  not_supported: 404,
+};
+const SAME_VERSION = "run the same version of quorate on both machines";
+
+/** @param identify `trustSignedCallers` or `trustLocalCallers`. */
+export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, logger: Logger): AgentApp {
+  const app = new Hono<Env>();
+  let sharedStatus: Promise<MachineStatus> | undefined;
+
+  app.use(identify);
+  app.get("/v1/status", async (c) => {
+    if (c.var.caller.isTrusted) return respond(c, await api.status());
+    // Callers without the secret share one answer, so that a flood of them does not reach the member.
+    sharedStatus ??= api.status().finally(() => (sharedStatus = undefined));
+    return respond(c, await sharedStatus);
+  });
+
+  app.use((c, next) => (c.var.caller.isTrusted ? next() : Promise.reject(createSignatureError())));
+  app.get("/v1/ping", (c) => respond(c, {}));
+  app.post("/v1/inspect", async (c) => respond(c, await api.inspect(await readJson(c, INSPECTION_QUERY))));
+  app.post("/v1/greet", async (c) => respond(c, await api.greet(await readJson(c, GREETING))));
+  app.post("/v1/freeze", async (c) => {
+    await api.freeze(await readJson(c, ATTEMPT));
+    return respond(c, {});
+  });
+  app.post("/v1/recover", async (c) => {
+    await api.recover(await readJson(c, RECOVERY_ORDER));
+    return respond(c, {});
+  });
+
+  app.notFound((c) =>
+    respondWithError(
+      c,
+      new RefusedError("not_supported", "the agent does not know this call", { advice: SAME_VERSION }),
+    ),
+  );
+  app.onError((error, c) => {
+    if (isExpected(error)) return respondWithError(c, error);
+    if (error.name !== "AbortError") logBug(logger, `${c.req.method} ${c.req.path}`, error);
+    const advice = "see the log of `quorate join` on that machine";
+    return respondWithError(
+      c,
+      new EnvironmentError("agent_failed", "the agent could not finish the call", { advice }),
+    );
+  });
+  return app;
+}
+
+/** For connections whose certificate the TLS handshake has already verified. */
+export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
+  const connections = new WeakMap<Socket, { readonly signer: Signer; readonly openedAtMs: number }>();
+  return (c, next) => {
+    const { socket, method = "", url: path = "" } = c.env.incoming;
+    const connection = connections.get(socket) ?? {
+      signer: new Signer(key, socket as TLSSocket),
+      openedAtMs: performance.now(),
+    };
+    connections.set(socket, connection);
+    const { signer, openedAtMs } = connection;
+    if (performance.now() - openedAtMs > CONNECTION_AGE_MS_MAX) c.env.outgoing.shouldKeepAlive = false;
+    const signature = c.req.header(SIGNATURE_HEADER) ?? "";
+    c.set("caller", {
+      isTrusted: signer.verify({ method, path }, signature),
+      hasSent: (body) => matchesBody(signature, body),
+      signResponse: (status, body) => ({ [SIGNATURE_HEADER]: signer.sign({ method, path, status }, body) }),
+    });
+    return next();
+  };
+}
+
+/** Whoever can open the local socket can also change the member's data. */
+export function trustLocalCallers(token: string): MiddlewareHandler<Env> {
+  return (c, next) => {
+    c.set("caller", {
+      isTrusted: true,
+      hasSent: () => true,
+      signResponse: () => ({ [TOKEN_HEADER]: token }),
+    });
+    return next();
+  };
+}
+
+async function readJson<T>(c: Context<Env>, schema: Schema<T>): Promise<T> {
+  const isTooLong = Number(c.req.header("content-length")) > REQUEST_BYTES_MAX;
+  const body = isTooLong
+    ? undefined
+    : await readBody(c.env.incoming, REQUEST_BYTES_MAX).catch(() => undefined);
+  if (body === undefined)
+    throw new RefusedError(
+      "malformed_message",
+      `the request is incomplete, or longer than ${REQUEST_BYTES_MAX} bytes`,
+    );
+  if (!c.var.caller.hasSent(body)) throw createSignatureError();
+  const result = v.safeParse(schema, parseJsonObject(body.toString()), { abortEarly: true });
+  if (result.success) return result.output;
+  // valibot's own message quotes the value, which may be a key.
+  const field = v.getDotPath(result.issues[0]) ?? "body";
+  throw new RefusedError("malformed_message", `the request has an invalid ${field}`, {
+    advice: SAME_VERSION,
+  });
+}
+
+function respond(c: Context<Env>, value: object, status: ContentfulStatusCode = 200): Response {
+  const body = JSON.stringify(value);
+  return c.body(body, status, {
+    "content-type": "application/json",
+    ...c.var.caller.signResponse(status, body),
+  });
+}
+
+function respondWithError(c: Context<Env>, error: RefusedError | EnvironmentError): Response {
+  const status = error instanceof RefusedError ? (REJECTION_STATUSES[error.code] ?? 409) : 503;
+  return respond(c, { code: error.code, ...toProblem(error) }, status);
+}
+
+function createSignatureError(): RefusedError {
+  return new RefusedError("bad_signature", "this call must be signed with the cluster's secret", {
+    advice: "use a quorate command with the cluster's join URL",
+  });
+}

@@ -1,0 +1,156 @@
+/** Calls other agents, for an agent or for an operator's command. It never uses an HTTP proxy. */
+import * as v from "valibot";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { type AgentApi, NoAnswerError } from "../ports/agent-api.ts";
+import type { AgentNetwork } from "../ports/network.ts";
+import type { PeerAnswer } from "../rules/machine-survey.ts";
+import {
+  AgentConnection,
+  type AgentRequest,
+  type AgentResponse,
+  ANSWER_TIMEOUT_MS,
+  type CallerCredentials,
+  PING,
+} from "./agent-connection.ts";
+import { CLOSED, toConnectionFailure } from "./connection-failure.ts";
+import { probePeer } from "./probe-peer.ts";
+import { ERROR_BODY, GREETING, MACHINE_STATUS, type Schema } from "./schemas.ts";
+
+/** An order waits for a sync of the disk, and perhaps for the member to stop. */
+const ORDER_TIMEOUT_MS = 60_000;
+const INSPECTION_TIMEOUT_MS = 1_800_000;
+/** During a longer call, the client checks this often that the agent is still there. */
+const PING_INTERVAL_MS = 5000;
+/** A longer call fails after this many pings in a row have failed. */
+const MISSED_PINGS_MAX = 2;
+/** Longer than the pause between two health checks, and shorter than the port's own limit. */
+const IDLE_MS = 30_000;
+/** Further connections are closed after their call. */
+const IDLE_CONNECTIONS_MAX = 64;
+
+const NO_RESULT: Schema<void> = v.pipe(
+  v.object({}),
+  v.transform(() => undefined),
+);
+
+/** Idle connections do not keep the process alive, so a command need not close the client. */
+export class AgentClient implements AgentNetwork {
+  readonly #credentials: CallerCredentials;
+  readonly #idle = new Set<AgentConnection>();
+
+  constructor(credentials: CallerCredentials) {
+    this.#credentials = credentials;
+  }
+
+  /** Once the signal has aborted, calls reject with its reason. */
+  connect(address: string, signal: AbortSignal): AgentApi {
+    const post = async <T>(path: string, body: object, result: Schema<T>, timeoutMs: number): Promise<T> =>
+      parseResponse(address, result, await this.#sendWhileAlive(address, { path, body, timeoutMs }, signal));
+    return {
+      status: async () => {
+        const response = await this.#send(
+          address,
+          { path: "/v1/status", timeoutMs: ANSWER_TIMEOUT_MS },
+          signal,
+        );
+        return parseResponse(address, MACHINE_STATUS, response);
+      },
+      inspect: (query) => post("/v1/inspect", query, MACHINE_STATUS, INSPECTION_TIMEOUT_MS),
+      greet: (greeting) => post("/v1/greet", greeting, GREETING, ANSWER_TIMEOUT_MS),
+      freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
+      recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
+    };
+  }
+
+  async probePeer(url: string, signal: AbortSignal): Promise<PeerAnswer> {
+    // Even without a certificate, the probe can tell that something listens.
+    const tls = await this.#credentials.openTls().catch(() => undefined);
+    return probePeer(url, tls?.hasOwnCa ? tls : undefined, signal);
+  }
+
+  /** Closes the idle connections. Calls in flight end with their signals. */
+  close(): void {
+    for (const { socket } of this.#idle) socket.destroy();
+  }
+
+  /** A paused agent, or a machine that has lost power, leaves the connection open and would use up the whole timeout. */
+  async #sendWhileAlive(address: string, request: AgentRequest, signal: AbortSignal): Promise<AgentResponse> {
+    const done = new AbortController();
+    const either = AbortSignal.any([signal, done.signal]);
+    let missed = 0;
+    const pinging = setInterval(() => {
+      this.#send(address, PING, either).then(
+        () => (missed = 0),
+        (error: unknown) => {
+          missed += 1;
+          if (missed === MISSED_PINGS_MAX) done.abort(error);
+        },
+      );
+    }, PING_INTERVAL_MS);
+    try {
+      return await this.#send(address, request, either);
+    } finally {
+      clearInterval(pinging);
+      done.abort();
+    }
+  }
+
+  async #send(address: string, request: AgentRequest, signal: AbortSignal): Promise<AgentResponse> {
+    signal.throwIfAborted();
+    const reused = this.#takeIdle(address);
+    try {
+      const connection = reused ?? (await this.#open(address, signal));
+      const response = await connection.send(request, signal);
+      this.#keepIdle(connection);
+      return response;
+    } catch (cause) {
+      signal.throwIfAborted();
+      if (cause instanceof NoAnswerError) throw cause;
+      const failure = toConnectionFailure(cause);
+      // The agent may have restarted since the last call, and every call is safe to repeat.
+      if (reused !== undefined && failure === CLOSED) return this.#send(address, request, signal);
+      throw new NoAnswerError(address, failure, { cause });
+    }
+  }
+
+  async #open(address: string, signal: AbortSignal): Promise<AgentConnection> {
+    const connection = await AgentConnection.open(address, this.#credentials, signal);
+    const { socket } = connection;
+    socket.on("timeout", () => socket.destroy());
+    socket.once("close", () => this.#idle.delete(connection));
+    return connection;
+  }
+
+  #takeIdle(address: string): AgentConnection | undefined {
+    const connection = [...this.#idle].findLast((each) => each.address === address && each.socket.writable);
+    if (connection === undefined) return undefined;
+    this.#idle.delete(connection);
+    connection.socket.setTimeout(0).ref();
+    return connection;
+  }
+
+  #keepIdle(connection: AgentConnection): void {
+    const { socket } = connection;
+    if (socket.writable && this.#idle.size < IDLE_CONNECTIONS_MAX) {
+      socket.setTimeout(IDLE_MS).unref();
+      this.#idle.add(connection);
+    } else socket.destroy();
+  }
+}
+
+/** @throws the agent's own error, or NoAnswerError if the response is invalid. */
+function parseResponse<T>(address: string, schema: Schema<T>, { status, body }: AgentResponse): T {
+  if (status === 200) return parseBody(address, schema, body);
+  const { code, problem, advice } = parseBody(address, ERROR_BODY, body);
+  throw status < 500
+    ? new RefusedError(code, problem, { advice })
+    : new EnvironmentError(code, problem, { advice });
+}
+
+function parseBody<T>(address: string, schema: Schema<T>, body: string): T {
+  const result = v.safeParse(schema, parseJsonObject(body), { abortEarly: true });
+  if (result.success) return result.output;
+  const field = v.getDotPath(result.issues[0]) ?? "body";
+  throw new NoAnswerError(address, { type: "error", text: `its answer has an invalid ${field}` });
+}

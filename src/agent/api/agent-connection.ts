@@ -1,0 +1,159 @@
+/** One connection to an agent. It sends a body only after the other end has shown that it is an agent of this token. */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { isAbsolute } from "node:path";
+import type { TLSSocket } from "node:tls";
+import { readBody } from "#lib/bytes/read-body.ts";
+import { messageOf } from "#lib/errors.ts";
+import { openSocket } from "#wire/client/dial.ts";
+import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { finishRequest, startRequest } from "#wire/client/http-request.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { NoAnswerError } from "../ports/agent-api.ts";
+import type { ConnectionFailure } from "../rules/machine-survey.ts";
+import { OTHER_PROGRAM, toCertificateFailure } from "./connection-failure.ts";
+import { CONNECT_TIMEOUT_MS, limitWait } from "./limit-wait.ts";
+import { shortenSocketPath } from "./local-socket.ts";
+import type { CallerTls } from "./port-tls.ts";
+import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
+
+/** Both functions are called for each new connection, and may throw. */
+export interface CallerCredentials {
+  readonly openKey: () => TokenKey;
+  readonly openTls: () => Promise<CallerTls>;
+}
+
+export interface AgentRequest {
+  readonly path: string;
+  /** A request without a body is a GET. */
+  readonly body?: object;
+  readonly timeoutMs: number;
+}
+
+export interface AgentResponse {
+  readonly status: number;
+  readonly body: string;
+}
+
+/** For the TLS handshake and for a quick call. Unlike connecting, both need CPU time on a machine that may be busy. */
+export const ANSWER_TIMEOUT_MS = 5000;
+export const PING: AgentRequest = { path: "/v1/ping", timeoutMs: ANSWER_TIMEOUT_MS };
+
+/** A longer response fails. It has room for the longest list of backups. */
+const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
+const OTHER_TOKEN: ConnectionFailure = { type: "stranger", text: "the agent of another join URL answers" };
+const LOCAL_TARGET: DialTarget = {
+  text: "",
+  secure: false,
+  host: "localhost",
+  port: 80,
+  socketPath: undefined,
+};
+
+/** Methods throw NoAnswerError or the socket's error, and then close the connection. */
+export class AgentConnection {
+  readonly address: string;
+  readonly socket: Socket;
+  readonly #target: DialTarget;
+  readonly #token: string;
+  /** Undefined on the local socket. */
+  readonly #signer: Signer | undefined;
+  #isProven = false;
+
+  /** @param address `HOST:PORT`, or the absolute path of the local socket. */
+  static async open(
+    address: string,
+    credentials: CallerCredentials,
+    signal: AbortSignal,
+  ): Promise<AgentConnection> {
+    const key = credentials.openKey();
+    if (isAbsolute(address))
+      return new AgentConnection(address, await connectLocally(address, signal), LOCAL_TARGET, key);
+    const target = dialTarget(`https://${address}`);
+    if (target === undefined) throw new NoAnswerError(address, { type: "error", text: "invalid address" });
+    const tls = await credentials.openTls();
+    // Node's own rejection would not reveal the certificate, so `verifyServer` rejects it, before anything is sent.
+    const socket = openSocket(target, {
+      tls: () => ({ ...tls.options(), rejectUnauthorized: false }),
+    }) as TLSSocket;
+    await limitWait(socket.on("error", ignore), CONNECT_TIMEOUT_MS, signal, once(socket, "connect"));
+    await limitWait(socket, ANSWER_TIMEOUT_MS, signal, once(socket, "secureConnect"));
+    const failure = verifyServer(socket, tls);
+    if (failure === undefined) return new AgentConnection(address, socket, target, key);
+    socket.destroy();
+    throw new NoAnswerError(address, failure);
+  }
+
+  private constructor(address: string, socket: Socket, target: DialTarget, key: TokenKey) {
+    this.address = address;
+    this.socket = socket;
+    this.#target = target;
+    this.#token = key.token;
+    this.#signer = target.secure ? new Signer(key, socket as TLSSocket) : undefined;
+  }
+
+  /** Only one request may be in flight. */
+  async send(request: AgentRequest, signal: AbortSignal): Promise<AgentResponse> {
+    // A body may hold the keys of another cluster's backups, and an application may have a certificate from the same CA.
+    if (request.body !== undefined && !this.#isProven) await this.send(PING, signal);
+    try {
+      const response = await limitWait(this.socket, request.timeoutMs, signal, this.#exchange(request));
+      this.#isProven = true;
+      return response;
+    } catch (error) {
+      const cause: unknown = this.socket.errored ?? error;
+      this.socket.destroy();
+      throw cause;
+    }
+  }
+
+  async #exchange({ path, body }: AgentRequest): Promise<AgentResponse> {
+    // Node's HTTP client would wait for ever for the events of a socket that has already closed.
+    if (!this.socket.writable) throw Object.assign(new Error("the connection has closed"), { code: "EPIPE" });
+    const signer = this.#signer;
+    const head = { method: body === undefined ? "GET" : "POST", path };
+    const text = body === undefined ? "" : JSON.stringify(body);
+    const headers = {
+      connection: "keep-alive",
+      "content-length": Buffer.byteLength(text),
+      ...(signer && { [SIGNATURE_HEADER]: signer.sign(head, text) }),
+    };
+    const response = await finishRequest(
+      startRequest({ ...head, headers, target: this.#target, socket: this.socket }),
+      text,
+    );
+    const status = response.statusCode ?? 0;
+    const proof = response.headers[signer === undefined ? TOKEN_HEADER : SIGNATURE_HEADER];
+    if (typeof proof !== "string") throw new NoAnswerError(this.address, OTHER_PROGRAM);
+    const isOurs = signer === undefined ? proof === this.#token : signer.verify({ ...head, status }, proof);
+    if (!isOurs) throw new NoAnswerError(this.address, OTHER_TOKEN);
+    const bytes = await readBody(response, RESPONSE_BYTES_MAX);
+    if (signer !== undefined && !matchesBody(proof, bytes))
+      throw new NoAnswerError(this.address, OTHER_PROGRAM);
+    return { status, body: bytes.toString() };
+  }
+}
+
+async function connectLocally(address: string, signal: AbortSignal): Promise<Socket> {
+  const { path, release } = shortenSocketPath(address);
+  const socket = connect({ path }).on("error", ignore);
+  await limitWait(socket, CONNECT_TIMEOUT_MS, signal, once(socket, "connect")).finally(release);
+  return socket;
+}
+
+function verifyServer(socket: TLSSocket, tls: CallerTls): ConnectionFailure | undefined {
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined) return OTHER_PROGRAM;
+  if (!socket.authorized)
+    return tls.isFromOtherToken(certificate)
+      ? OTHER_TOKEN
+      : toCertificateFailure(String(socket.authorizationError));
+  try {
+    tls.check(certificate);
+    return undefined;
+  } catch (error) {
+    return toCertificateFailure(messageOf(error));
+  }
+}
+
+const ignore = (): void => undefined;

@@ -1,0 +1,223 @@
+/** Opens the agent's port and its local socket, and keeps trying if it cannot, because the member must start anyway. */
+import { chmodSync } from "node:fs";
+import { dirname } from "node:path";
+import { tokenIn } from "#client/http/token-url.ts";
+import {
+  codeOf,
+  EnvironmentError,
+  formatProblem,
+  messageOf,
+  type Problem,
+  toError,
+  toProblem,
+} from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import type { Listener } from "#wire/server/listener.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentSettings, MemberSettings } from "../member/agent-settings.ts";
+import type { AgentApi } from "../ports/agent-api.ts";
+import type { AgentNetwork } from "../ports/network.ts";
+import { DEFAULT_AGENT_PORT } from "../rules/contact.ts";
+import { type AgentApp, createAgentApp, trustLocalCallers, trustSignedCallers } from "./agent-app.ts";
+import { AgentClient } from "./agent-client.ts";
+import { getSocketPath, type ShortPath, shortenSocketPath } from "./local-socket.ts";
+import { readPortRecord, writePortRecord } from "./port-record.ts";
+import { findPeerFiles, openPortTls, type PortTls } from "./port-tls.ts";
+import { serveApp } from "./serve-app.ts";
+
+export interface AgentPortOptions {
+  readonly settings: Pick<AgentSettings, "member" | "agentPort"> & {
+    readonly token: { readonly url: string };
+  };
+  /** Called until it succeeds. */
+  readonly openKey: () => TokenKey;
+  readonly logger: Logger;
+}
+
+const RETRY_MS = 2000;
+/** Calls that are still in flight this long after `close` are cut off. */
+const DRAIN_MS = 500;
+const ANY_FREE_PORT = 0;
+
+export class AgentPort {
+  readonly #options: AgentPortOptions;
+  readonly #client: AgentClient;
+  #key: TokenKey | undefined;
+  #tls: Promise<PortTls> | undefined;
+  #port: number | undefined;
+  #chosenPort: number | undefined;
+  #listeners: readonly Listener[] = [];
+  #local: Listener | undefined;
+  #localPath: ShortPath | undefined;
+  #opening: Promise<void> | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #fault: Problem | undefined;
+
+  constructor(options: AgentPortOptions) {
+    this.#options = options;
+    this.#chosenPort = readPortRecord(options.settings.member.dataDir)?.chosenPort;
+    this.#client = new AgentClient({
+      openKey: () => this.#openKey(),
+      openTls: async () => (await this.#openTls()).caller,
+    });
+  }
+
+  /** Undefined until the port is open, and for a member that only listens on Unix sockets. */
+  get port(): number | undefined {
+    return this.#port;
+  }
+
+  get network(): AgentNetwork {
+    return this.#client;
+  }
+
+  /**
+   * Resolves after the first try, and never rejects.
+   * @param onFault Called with each new reason why the port or the socket is closed, and with undefined once both are open.
+   */
+  open(api: AgentApi, onFault: (fault: Problem | undefined) => void): Promise<void> {
+    this.#opening = this.#tryToOpen(api, onFault);
+    return this.#opening;
+  }
+
+  async close(): Promise<void> {
+    await this.#opening;
+    clearTimeout(this.#retry);
+    this.#client.close();
+    await Promise.all([this.#local?.close(DRAIN_MS), closeAll(this.#listeners)]);
+    this.#releaseLocalPath();
+  }
+
+  async #tryToOpen(api: AgentApi, onFault: (fault: Problem | undefined) => void): Promise<void> {
+    const { logger } = this.#options;
+    const localFault = await this.#openLocal(api).then(() => undefined, toProblem);
+    const portFault = await this.#openPort(api).then(() => undefined, toProblem);
+    // Without the socket, the folder may belong to another agent that is still running.
+    if (localFault === undefined) await this.#remember();
+    const fault = portFault ?? localFault;
+    if (fault !== undefined) this.#retry = setTimeout(() => void this.open(api, onFault), RETRY_MS).unref();
+    if (fault?.problem === this.#fault?.problem) return;
+    this.#fault = fault;
+    if (fault !== undefined)
+      logger.warn("cannot open the agent's port; retrying", { error: formatProblem(fault) });
+    onFault(fault);
+  }
+
+  async #openLocal(api: AgentApi): Promise<void> {
+    if (this.#local !== undefined) return;
+    const { settings, logger } = this.#options;
+    const path = getSocketPath(settings.member.dataDir);
+    this.#releaseLocalPath();
+    try {
+      makeDirectory(dirname(path));
+      // The folder's mode is all that protects the socket, and a copy or a volume's group may have widened it.
+      chmodSync(dirname(path), 0o700);
+      this.#localPath = shortenSocketPath(path);
+    } catch (cause) {
+      const advice = "check the data directory's path, owner and free space";
+      throw new EnvironmentError("listen_failed", `cannot create ${path}: ${messageOf(cause)}`, {
+        advice,
+        cause,
+      });
+    }
+    const app = createAgentApp(api, trustLocalCallers(tokenIn(settings.token.url)), logger);
+    this.#local = await serveApp(app, { address: this.#localPath, namedBy: path, tls: undefined, logger });
+  }
+
+  async #openPort(api: AgentApi): Promise<void> {
+    const { settings, logger } = this.#options;
+    if (this.#port !== undefined || listHosts(settings.member).length === 0) return;
+    const app = createAgentApp(api, trustSignedCallers(this.#openKey()), logger);
+    const { server } = await this.#openTls();
+    try {
+      // The other members remember a chosen port, so the agent keeps it even if the default has become free.
+      await this.#listen(app, server, settings.agentPort ?? this.#chosenPort ?? DEFAULT_AGENT_PORT);
+    } catch (error) {
+      if (settings.agentPort !== undefined || codeOf(toError(error).cause) !== "EADDRINUSE") throw error;
+      await this.#listen(app, server, ANY_FREE_PORT);
+      logger.warn(
+        "the agent's port is in use, so it has taken a free one; behind a firewall, set --agent-port",
+        {
+          "port-in-use": this.#chosenPort ?? DEFAULT_AGENT_PORT,
+          "agent-port": this.#port,
+        },
+      );
+      this.#chosenPort = this.#port;
+    }
+    logger.info("the agent's port is open", { urls: this.#listeners.flatMap(({ urls }) => urls) });
+  }
+
+  /** Listens on the same port of every host, or on none. */
+  async #listen(app: AgentApp, tls: ServerTls, wanted: number): Promise<void> {
+    const { settings, logger } = this.#options;
+    const listeners: Listener[] = [];
+    let port = wanted;
+    try {
+      for (const host of listHosts(settings.member)) {
+        const listener = await serveApp(app, {
+          address: { host, port },
+          namedBy: `--agent-port ${port} of ${host}`,
+          tls,
+          logger,
+        });
+        listeners.push(listener);
+        port = Number(listener.urls[0]?.split(":").at(-1));
+      }
+    } catch (error) {
+      await closeAll(listeners);
+      throw error;
+    }
+    this.#listeners = listeners;
+    this.#port = port;
+  }
+
+  async #remember(): Promise<void> {
+    const { member, token, agentPort } = this.#options.settings;
+    const chosenPort = agentPort === undefined ? this.#chosenPort : undefined;
+    try {
+      await writePortRecord(member.dataDir, {
+        token: tokenIn(token.url),
+        chosenPort,
+        peerFiles: findPeerFiles(member),
+      });
+    } catch (error) {
+      if (this.#fault === undefined)
+        this.#options.logger.warn("cannot remember the agent's port", { error: messageOf(error) });
+    }
+  }
+
+  #openKey(): TokenKey {
+    this.#key ??= this.#options.openKey();
+    return this.#key;
+  }
+
+  #openTls(): Promise<PortTls> {
+    const { settings, logger } = this.#options;
+    this.#tls ??= openPortTls(settings.member, () => this.#openKey(), logger).catch((error: unknown) => {
+      this.#tls = undefined;
+      throw error;
+    });
+    return this.#tls;
+  }
+
+  #releaseLocalPath(): void {
+    this.#localPath?.release();
+    this.#localPath = undefined;
+  }
+}
+
+/** The hosts of `--listen-peer-urls`, without those that another one includes. */
+function listHosts({ listenPeerUrls, advertisePeerUrls }: MemberSettings): readonly string[] {
+  const urls = listenPeerUrls.filter(({ scheme }) => scheme === "http" || scheme === "https");
+  const hosts = new Set(urls.map(({ host }) => (host === "localhost" ? "127.0.0.1" : host)));
+  if (hosts.has("::")) return ["::"];
+  if (!hosts.has("0.0.0.0")) return [...hosts];
+  // In Go, and so in etcd, 0.0.0.0 includes IPv6.
+  return advertisePeerUrls.some((url) => url.includes("[")) ? ["::"] : ["0.0.0.0"];
+}
+
+async function closeAll(listeners: readonly Listener[]): Promise<void> {
+  await Promise.all(listeners.map((listener) => listener.close(DRAIN_MS)));
+}

@@ -1,0 +1,139 @@
+/** The certificates of the agent's port: the member's own if the cluster has a peer CA, and otherwise derived ones. */
+import type { X509Certificate } from "node:crypto";
+import { resolve } from "node:path";
+import { withoutZone } from "#lib/ipv6-zone.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { nodeTls } from "#lib/node-tls.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import { type AllowedNames, nameCheck } from "#wire/pki/allowed-names.ts";
+import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
+import { openClientTls } from "#wire/pki/client-tls.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
+import { DEFAULT_PROTOCOL, type TlsProtocol } from "#wire/pki/secure-context.ts";
+import { openServerTls } from "#wire/pki/server-tls.ts";
+import type { ClientTls, ServerTls } from "#wire/pki/tls.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { MemberSettings } from "../member/agent-settings.ts";
+
+/** The files with which a caller reaches a cluster that has its own peer CA. */
+export interface PeerFiles extends KeyPairFiles {
+  /** The default is the system's trust store. */
+  readonly caFile?: string | undefined;
+  readonly crlFile?: string | undefined;
+}
+
+export interface CallerTls extends ClientTls {
+  /** Whether these are also the certificates of the members' peer ports. */
+  readonly hasOwnCa: boolean;
+  /** @throws Error if a verified certificate is revoked, or its name is not allowed. */
+  readonly check: (certificate: X509Certificate) => void;
+  readonly isFromOtherToken: (certificate: X509Certificate) => boolean;
+}
+
+export interface PortTls {
+  readonly server: ServerTls;
+  readonly caller: CallerTls;
+}
+
+const ANY_NAME: AllowedNames = { commonNames: [], hostnames: [] };
+
+/** @returns absolute paths, or undefined if the member does not verify its peers, as with plain URLs or automatic TLS. */
+export function findPeerFiles({ peerTls, listenPeerUrls }: MemberSettings): PeerFiles | undefined {
+  const { certFile, keyFile, clientCertFile, clientKeyFile, trustedCaFile, crlFile, clientCertAuth } =
+    peerTls;
+  const servesTls =
+    certFile !== "" && listenPeerUrls.some(({ scheme }) => scheme === "https" || scheme === "unixs");
+  if (!servesTls || (trustedCaFile === "" && !clientCertAuth)) return undefined;
+  return {
+    certFile: resolve(clientCertFile || certFile),
+    keyFile: resolve(clientKeyFile || keyFile),
+    caFile: trustedCaFile === "" ? undefined : resolve(trustedCaFile),
+    crlFile: crlFile === "" ? undefined : resolve(crlFile),
+  };
+}
+
+/**
+ * Unlike the member, the port does not compare a caller's address with its certificate, because operators call from
+ * other machines. @throws EnvironmentError naming an unusable file, or the errors of `openKey`.
+ */
+export async function openPortTls(
+  member: MemberSettings,
+  openKey: () => TokenKey,
+  logger: Logger,
+): Promise<PortTls> {
+  const files = findPeerFiles(member);
+  if (files === undefined) {
+    const hosts = member.advertisePeerUrls.flatMap((url) => dialTarget(url)?.host || []);
+    return deriveTls(openKey(), hosts.map(withoutZone));
+  }
+  const { peerTls, tlsMinVersion, tlsMaxVersion, cipherSuites } = member;
+  const protocol = {
+    minVersion: tlsMinVersion,
+    maxVersion: tlsMaxVersion,
+    ciphers: opensslCiphers(cipherSuites),
+  };
+  const allowed = { commonNames: peerTls.allowedCommonNames, hostnames: peerTls.allowedHostnames };
+  const caller = await openPeerFiles(files, allowed, protocol, logger);
+  const server = await openServerTls(
+    { files: peerTls, trustedCaFile: files.caFile, clientCertAuth: true, protocol },
+    logger,
+  );
+  // etcd closes the connection of a revoked client silently. Throwing at once sends an alert, which tells the caller why.
+  const admit: ServerTls["admit"] = (socket) => {
+    const certificate = socket.getPeerX509Certificate();
+    if (certificate === undefined) throw new Error("tls: client didn't provide a certificate");
+    caller.check(certificate);
+    return undefined;
+  };
+  return { caller, server: { ...server, admit } };
+}
+
+/** @param files Undefined for a cluster without a peer CA. @throws EnvironmentError naming an unusable file. */
+export async function openOperatorTls(
+  files: PeerFiles | undefined,
+  key: TokenKey,
+  logger: Logger,
+): Promise<CallerTls> {
+  if (files !== undefined) return openPeerFiles(files, ANY_NAME, DEFAULT_PROTOCOL, logger);
+  return (await deriveTls(key, [])).caller;
+}
+
+async function openPeerFiles(
+  files: PeerFiles,
+  allowed: AllowedNames,
+  protocol: TlsProtocol,
+  logger: Logger,
+): Promise<CallerTls> {
+  const { caFile: trustedCaFile, crlFile } = files;
+  const checkName = nameCheck(allowed);
+  const readRevoked = crlFile === undefined ? undefined : await openRevocations(crlFile, logger);
+  return {
+    ...openClientTls({ files, trustedCaFile, skipVerification: false, allowed: ANY_NAME, protocol }, logger),
+    hasOwnCa: true,
+    check(certificate) {
+      checkName?.(certificate);
+      if (readRevoked !== undefined) refuseRevoked(readRevoked(), certificate);
+    },
+    isFromOtherToken: () => false,
+  };
+}
+
+async function deriveTls(key: TokenKey, hosts: readonly string[]): Promise<PortTls> {
+  const { DerivedAuthority } = await import("../member/derived-authority.ts");
+  const authority = new DerivedAuthority(key, "peer CA");
+  const pems = authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
+  // The member's cipher suites may all be for RSA keys, so they cannot apply to these certificates.
+  const material = { ...pems, minVersion: "TLSv1.3" } as const;
+  const secureContext = nodeTls().createSecureContext(material);
+  return {
+    server: { clientCertAuth: true, material: () => material, admit: () => undefined },
+    caller: {
+      // Every machine can issue a certificate for any host, so comparing the host would only keep aliases from working.
+      options: () => ({ secureContext, checkServerIdentity: () => undefined }),
+      hasOwnCa: false,
+      check: () => undefined,
+      isFromOtherToken: (certificate) => authority.isFromOtherToken(certificate),
+    },
+  };
+}

@@ -1,0 +1,293 @@
+/**
+ * The shapes of everything that crosses the agent's port, and of the agent's state file. Unknown fields are dropped, so
+ * that a newer agent can add some. The limits lie far above what a real cluster reaches. Pure.
+ */
+import * as v from "valibot";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import type { Problem } from "#lib/errors.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { InspectionQuery } from "../ports/agent-api.ts";
+import type { AgentState, Greeting, RememberedMember } from "../rules/agent-state.ts";
+import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "../rules/attempt.ts";
+import type { Contact } from "../rules/contact.ts";
+import type { Lineage, ReplacedCluster } from "../rules/lineage.ts";
+import type { LogPosition } from "../rules/log-position.ts";
+import type {
+  Activity,
+  BackupListing,
+  ClusterMembers,
+  DataContents,
+  DataStatus,
+  ListedBackup,
+  MachineFault,
+  MachineStatus,
+  MemberStatus,
+} from "../rules/machine-status.ts";
+import type {
+  BackupOrigin,
+  RecoveryOrder,
+  RecoveryRequest,
+  ReportHint,
+  SourceId,
+} from "../rules/recovery-request.ts";
+
+/** A longer list is rejected. */
+const LIST_LENGTH_MAX = 10_000;
+const BACKUPS_MAX = 100_000;
+/** A longer name, URL or path is rejected. */
+const NAME_LENGTH_MAX = 4096;
+/** A longer sentence is cut, because a long error message must not make a machine look silent. */
+const PROSE_LENGTH_MAX = 65_536;
+/** The revisions of generations above 9,007 are not exact numbers. */
+const GENERATION_MAX = 9000;
+/** The range of a Date (ECMA-262 §21.4.1.1). */
+const TIME_MS_MAX = 8.64e15;
+
+export type Schema<T> = v.GenericSchema<unknown, T>;
+
+type Fields<T> = {
+  readonly [K in keyof T]-?: Schema<T[K]> &
+    (undefined extends T[K] ? { readonly type: "optional" } : unknown);
+};
+
+/** Unlike `v.object`, it does not compile if an optional field of `T` is missing, which would be dropped silently. */
+function defineObject<T>(fields: Fields<T>): Schema<T> {
+  return v.object(fields as v.ObjectEntries) as Schema<unknown> as Schema<T>;
+}
+
+function defineList<T>(item: Schema<T>, lengthMax = LIST_LENGTH_MAX): Schema<readonly T[]> {
+  return v.pipe(v.array(item), v.maxLength(lengthMax));
+}
+
+function defineInteger(min: number, max: number): Schema<number> {
+  return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
+}
+
+function definePattern(pattern: RegExp): v.GenericSchema<string> {
+  return v.pipe(v.string(), v.regex(pattern));
+}
+
+const NAME = v.pipe(v.string(), v.maxLength(NAME_LENGTH_MAX));
+const PROSE = v.pipe(
+  v.string(),
+  v.transform((text) => truncate(text, PROSE_LENGTH_MAX)),
+);
+const COUNT = v.pipe(v.number(), v.finite(), v.minValue(0));
+const TIME = v.pipe(v.number(), v.minValue(-TIME_MS_MAX), v.maxValue(TIME_MS_MAX));
+const SIZE = defineInteger(0, LIST_LENGTH_MAX);
+const GENERATION = defineInteger(0, GENERATION_MAX);
+/** It comes from a report or a backup's name. It is capped, so that a forged one cannot make a status or a state invalid. */
+const REPEATED_GENERATION = v.pipe(COUNT, v.integer(), v.toMaxValue(GENERATION_MAX));
+const ID = definePattern(/^[0-9a-f]{1,16}$/);
+const IDS = defineList(ID);
+const ATTEMPT_ID = definePattern(/^[0-9a-f]{32}$/);
+const KEY = definePattern(/^[0-9a-f]{64}$/);
+/** These two are appended to a directory's path, and must not lead out of it. */
+const ASIDE_FOLDER = definePattern(/^aside-[^/]{0,249}$/);
+const BACKUP_NAME = definePattern(/^\w[\w.-]{0,254}$/);
+/** A newer agent may have codes that this one does not know. They match no comparison, and so do no harm. */
+const ERROR_CODE = definePattern(/^\w{1,64}$/) as Schema<ErrorCode>;
+
+const PROBLEM_FIELDS = { problem: PROSE, advice: v.optional(PROSE) };
+
+export const PORT = defineInteger(1, 65_535);
+
+const CONTACT_FIELDS = { name: NAME, peerUrls: defineList(NAME), agentPort: v.optional(PORT) };
+const CONTACT = defineObject<Contact>(CONTACT_FIELDS);
+
+const MEMBERS = defineList(
+  defineObject<ReportedMember>({
+    ...CONTACT_FIELDS,
+    id: ID,
+    clientUrls: defineList(NAME),
+    isLearner: v.boolean(),
+  }),
+);
+const CLUSTER_FIELDS = { clusterId: ID, members: MEMBERS };
+const CLUSTER = defineObject<ClusterMembers>(CLUSTER_FIELDS);
+
+const LOG_POSITION = defineObject<LogPosition>({ term: COUNT, index: COUNT });
+
+const REPLACED_CLUSTER = defineObject<ReplacedCluster>({
+  clusterId: ID,
+  generation: REPEATED_GENERATION,
+  contacts: defineList(CONTACT),
+  lastEntry: LOG_POSITION,
+  revision: COUNT,
+  isFinal: v.boolean(),
+});
+
+const LINEAGE = defineObject<Lineage>({
+  ...CLUSTER_FIELDS,
+  generation: GENERATION,
+  size: SIZE,
+  replaces: defineList(REPLACED_CLUSTER),
+  leftIds: IDS,
+});
+
+const ATTEMPT_FIELDS = {
+  id: ATTEMPT_ID,
+  generation: GENERATION,
+  clusterId: ID,
+  chosen: CONTACT,
+  replaces: IDS,
+  command: PROSE,
+};
+
+export const ATTEMPT = defineObject<Attempt>(ATTEMPT_FIELDS);
+
+const RECOVERY_FIELDS = {
+  lineage: v.optional(LINEAGE),
+  attemptedGeneration: GENERATION,
+  attempts: defineList(defineObject<OpenAttempt>({ ...ATTEMPT_FIELDS, isOwn: v.boolean() })),
+  aborted: defineList(defineObject<AbortedAttempt>({ ...PROBLEM_FIELDS, id: ATTEMPT_ID })),
+};
+
+const REMEMBERED_MEMBER = defineObject<RememberedMember>({
+  ...CLUSTER_FIELDS,
+  memberId: ID,
+  generation: v.optional(REPEATED_GENERATION),
+  removal: v.optional(v.picklist(["removed", "left"])),
+});
+
+export const AGENT_STATE = defineObject<AgentState>({
+  ...RECOVERY_FIELDS,
+  token: v.optional(NAME),
+  member: v.optional(REMEMBERED_MEMBER),
+  mayFence: v.optional(v.boolean()),
+  founding: v.optional(v.picklist(["install", "start"])),
+});
+
+export const GREETING = defineObject<Greeting>({
+  from: CONTACT,
+  serving: v.optional(CLUSTER),
+  lineage: v.optional(LINEAGE),
+  abortedIds: defineList(ATTEMPT_ID),
+});
+
+const DATA_CONTENTS = defineObject<DataContents>({
+  lastEntry: LOG_POSITION,
+  revision: COUNT,
+  bytes: COUNT,
+  writtenAt: TIME,
+  leftIds: IDS,
+});
+
+const DATA_STATUS = defineObject<DataStatus>({
+  damage: v.optional(PROSE),
+  clusterId: v.optional(ID),
+  memberId: v.optional(ID),
+  members: MEMBERS,
+  contents: v.optional(DATA_CONTENTS),
+  folder: v.optional(ASIDE_FOLDER),
+  path: NAME,
+  state: v.picklist(["intact", "damaged", "removed", "left"]),
+  generation: REPEATED_GENERATION,
+  hasLostWrites: v.boolean(),
+});
+
+const COUNTS_BY_PEER = v.pipe(v.record(ID, COUNT), v.maxEntries(LIST_LENGTH_MAX));
+
+const MEMBER_STATUS = defineObject<MemberStatus>({
+  role: v.picklist(["leader", "follower", "no-leader", "starting", "unknown"]),
+  fault: v.optional(defineObject<Problem>(PROBLEM_FIELDS)),
+  cluster: v.optional(CLUSTER),
+  version: v.optional(PROSE),
+  dbBytes: v.optional(COUNT),
+  revision: v.optional(COUNT),
+  appliedIndex: v.optional(COUNT),
+  traffic: v.optional(v.object({ receivedBytes: COUNTS_BY_PEER, sendFailures: COUNTS_BY_PEER })),
+  certificate: v.optional(v.object({ file: NAME, from: TIME, until: TIME })),
+});
+
+const LISTED_BACKUP = defineObject<ListedBackup>({
+  name: BACKUP_NAME,
+  time: TIME,
+  clusterId: ID,
+  generation: REPEATED_GENERATION,
+  revision: COUNT,
+  lastEntry: LOG_POSITION,
+  bytes: COUNT,
+});
+
+const BACKUP_LISTING = defineObject<BackupListing>({
+  found: defineList(LISTED_BACKUP, BACKUPS_MAX),
+  damaged: defineList(BACKUP_NAME, BACKUPS_MAX),
+  problem: v.optional(PROSE),
+});
+
+const ACTIVITY = defineObject<Activity>({
+  type: v.picklist(["starting", "running", "waiting", "frozen", "failed"]),
+  reason: v.optional(PROSE),
+});
+
+const MACHINE_FAULT = defineObject<MachineFault>({
+  ...PROBLEM_FIELDS,
+  kind: v.picklist(["report", "healing", "backup", "port"]),
+  code: v.optional(ERROR_CODE),
+});
+
+export const MACHINE_STATUS = defineObject<MachineStatus>({
+  ...CONTACT_FIELDS,
+  ...RECOVERY_FIELDS,
+  instance: ID,
+  activity: ACTIVITY,
+  data: v.optional(DATA_STATUS),
+  aside: defineList(DATA_STATUS),
+  member: v.optional(MEMBER_STATUS),
+  faults: defineList(MACHINE_FAULT),
+  contacts: defineList(CONTACT),
+  size: v.optional(SIZE),
+  driving: v.optional(v.object({ id: ATTEMPT_ID, step: v.picklist(ATTEMPT_STEPS) })),
+  backups: v.optional(BACKUP_LISTING),
+  alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
+  takesBackups: v.boolean(),
+  version: NAME,
+  freeBytes: COUNT,
+  time: TIME,
+});
+
+const BACKUP_ORIGIN = defineObject<BackupOrigin>({
+  location: v.optional(NAME),
+  keys: v.optional(v.object({ token: definePattern(/^[0-9a-f]{48}$/), name: KEY, content: KEY })),
+});
+
+export const INSPECTION_QUERY = defineObject<InspectionQuery>({
+  origin: v.optional(BACKUP_ORIGIN),
+  reusesListing: v.boolean(),
+});
+
+const REPORT_HINT = defineObject<ReportHint>({
+  ...CLUSTER_FIELDS,
+  generation: REPEATED_GENERATION,
+  size: SIZE,
+  replaces: v.optional(IDS),
+});
+
+const RECOVERY_REQUEST = defineObject<RecoveryRequest>({
+  gone: defineList(NAME),
+  from: v.optional(NAME),
+  time: v.optional(v.union([TIME, v.literal("latest")])),
+  origin: v.optional(BACKUP_ORIGIN),
+  skipsBackup: v.optional(v.boolean()),
+  size: v.optional(SIZE),
+  report: v.optional(REPORT_HINT),
+});
+
+export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
+  id: ATTEMPT_ID,
+  generation: GENERATION,
+  request: RECOVERY_REQUEST,
+  source: defineObject<SourceId>({
+    instance: ID,
+    folder: v.optional(ASIDE_FOLDER),
+    backup: v.optional(BACKUP_NAME),
+  }),
+  isLossless: v.boolean(),
+  replaces: IDS,
+  machines: defineList(defineObject<RecoveryOrder["machines"][number]>({ ...CONTACT_FIELDS, instance: ID })),
+});
+
+/** The body of every response that is not a success. */
+export const ERROR_BODY = v.object({ ...PROBLEM_FIELDS, code: ERROR_CODE });

@@ -1,0 +1,72 @@
+/** Serves the agent's app at one address, within limits that keep one caller from shutting out the others. */
+import type { Socket } from "node:net";
+import { getRequestListener } from "@hono/node-server";
+import type { Logger } from "#lib/log/logger.ts";
+import { throttledLog } from "#lib/log/throttled-log.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import type { ListenOptions } from "#wire/server/listen.ts";
+import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
+import { rawOf } from "#wire/server/tls-handshake.ts";
+import type { AgentApp } from "./agent-app.ts";
+
+/** Beyond this, each new connection ends another. The local socket has a count of its own. */
+const CONNECTIONS_MAX = 256;
+
+const LIMITS: ListenerLimits = {
+  headerBytesMax: 8192,
+  headerCountMax: 64,
+  connectionsMax: 2 * CONNECTIONS_MAX,
+  headersMs: 10_000,
+  requestMs: 30_000,
+  checkMs: 5000,
+  keepAliveMs: 60_000,
+  // An inspection is silent for minutes.
+  stalledMs: 0,
+  readMs: 0,
+  writeMs: 30_000,
+};
+
+export interface ServeOptions extends ListenOptions {
+  /** Undefined for the local socket. */
+  readonly tls: ServerTls | undefined;
+  readonly logger: Logger;
+}
+
+/** @throws EnvironmentError listen_failed */
+export function serveApp(app: AgentApp, options: ServeOptions): Promise<Listener> {
+  const handle = getRequestListener(app.fetch);
+  const warn = throttledLog((msg, fields) => options.logger.warn(msg, fields));
+  const open = new Set<Socket>();
+  const verified = new WeakSet<Socket>();
+  return Listener.open({
+    ...options,
+    plain: options.tls === undefined,
+    limits: LIMITS,
+    hasSmallBodies: true,
+    admits(socket) {
+      if (open.size >= CONNECTIONS_MAX) evictOne(open, verified);
+      open.add(socket.once("close", () => open.delete(socket)));
+      return true;
+    },
+    onRequest(incoming, outgoing) {
+      verified.add(rawOf(incoming.socket));
+      void handle(incoming, outgoing);
+    },
+    onHttp2: undefined,
+    onRejected(fields) {
+      // A liveness probe connects every few seconds, and closes without a handshake.
+      if (fields["error"] !== "EOF") warn("rejected a connection to the agent's port", fields);
+    },
+  });
+}
+
+/**
+ * Ends the oldest connection of the address that has the most, and prefers one that has not shown a certificate.
+ * Rejecting the new connection instead would let anybody block the port with idle ones.
+ */
+function evictOne(open: Set<Socket>, verified: WeakSet<Socket>): void {
+  const byAddress = Map.groupBy(open, (socket) => socket.remoteAddress);
+  const busiest = [...byAddress.values()].reduce((most, each) => (each.length > most.length ? each : most));
+  const evicted = busiest.find((socket) => !verified.has(socket)) ?? busiest[0];
+  if (evicted !== undefined) open.delete(evicted.destroy());
+}

@@ -1,0 +1,15 @@
+/** Opens a cluster's backups from plain data, which a child process can receive. */
+import { type BackupKeys, encryptedFormat } from "./backup-format.ts";
+import { BackupStore } from "./backup-store.ts";
+import { openDestination } from "./open-destination.ts";
+
+export interface StoreAccess {
+  /** A directory or `s3://BUCKET/PREFIX`. */
+  readonly location: string;
+  readonly keys: BackupKeys;
+}
+
+/** Contacts nothing, and creates nothing. */
+export async function openStore({ location, keys }: StoreAccess): Promise<BackupStore> {
+  return new BackupStore(await openDestination(location), encryptedFormat(keys));
+}

@@ -1,0 +1,78 @@
+/** `quorate join` with an open token or SRV records. They only list the founders, so there is nothing to replace or report. */
+import { addAbortListener } from "node:events";
+import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
+import { forgetProxy, inaccessible } from "#etcd/data-dir/data-dir.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { hasData } from "./member/has-data.ts";
+import type { ChildProgram } from "./member/process/child-program.ts";
+import { srvSettings } from "./member/srv-settings.ts";
+import type { Start } from "./membership/join-cluster.ts";
+import { type BootstrapOptions, OpenJoiner } from "./membership/open-joiner.ts";
+import { rejectUnusedToken } from "./membership/reject-unused-token.ts";
+import type { MemberProcess } from "./ports/member-program.ts";
+import type { Outcome } from "./supervisor.ts";
+
+/** Runs the member once, until it exits or the signal aborts. @throws RefusedError, EnvironmentError, or the signal's reason. */
+export async function runBootstrapOnly(options: BootstrapOptions, program: ChildProgram): Promise<Outcome> {
+  const { config, signal } = options;
+  if (config.discoverySrv !== "")
+    return waitForExit(await program.startWith(await prepareBySrv(options)), signal);
+  if (hasData(config)) {
+    await rejectUnusedToken(config);
+    return waitForExit(await program.start({}), signal);
+  }
+  const start = await prepareByToken(options);
+  return start.type === "full" ? start : waitForExit(await program.start({ initial: start }), signal);
+}
+
+/** Changes nothing. @returns the decision and its reasons. */
+export async function explainBootstrapOnly(options: BootstrapOptions): Promise<readonly string[]> {
+  const { config, logger, signal } = options;
+  if (hasData(config)) return [`start with the data in ${config.dataDir}`];
+  if (config.discoverySrv === "") return [await new OpenJoiner(options).explain()];
+  const flags = await srvSettings(config, logger, signal);
+  return [`start with the members in DNS: ${flags["initial-cluster"]}`];
+}
+
+async function waitForExit(member: MemberProcess, signal: AbortSignal): Promise<Outcome> {
+  addAbortListener(signal, () => void member.shutDown());
+  const { code } = await member.exited;
+  return { type: "exit", code };
+}
+
+/** @returns etcd's flags for a first start, or undefined for a restart. */
+async function prepareBySrv({
+  config,
+  logger,
+  signal,
+}: BootstrapOptions): Promise<Readonly<Record<string, string>> | undefined> {
+  const wasProxy = config.proxy !== "off" && existsSync(`${config.dataDir}/proxy/cluster`);
+  if (hasData(config) || wasProxy) return undefined;
+  const flags = await srvSettings(config, logger, signal);
+  checkWritable(config.dataDir);
+  return flags;
+}
+
+async function prepareByToken(options: BootstrapOptions): Promise<Start> {
+  const joiner = new OpenJoiner(options);
+  const folder = dataPaths(options.config).member;
+  // A machine that cannot store data must find that out before it takes a place in the token.
+  checkWritable(folder);
+  forgetProxy(options.config.dataDir);
+  try {
+    return await joiner.prepare();
+  } finally {
+    // etcd and nodes take a directory with a member folder for a member's.
+    if (readdirSync(folder).length === 0) rmdirSync(folder);
+  }
+}
+
+function checkWritable(folder: string): void {
+  try {
+    makeDirectory(folder);
+    accessSync(folder, constants.W_OK);
+  } catch (error) {
+    throw inaccessible(error);
+  }
+}

@@ -1,0 +1,102 @@
+/** Says what a start would do and why, for `quorate join --dry-run` and doctor. It follows the supervisor's table, and changes nothing. */
+import { must } from "#lib/assert.ts";
+import { formatProblem } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
+import { checkRestart } from "./membership/check-restart.ts";
+import { AS_PROXY, openTarget, toNewcomer } from "./membership/join-cluster.ts";
+import { openFounding } from "./membership/open-founding.ts";
+import { POLL_MS, Replacement } from "./membership/replacement.ts";
+import type { Machine } from "./ports/machine.ts";
+import { decideJoin, describeMember, type JoinDecision, labelOf } from "./rules/decide-join.ts";
+import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
+import { LocalMachine } from "./state/local-machine.ts";
+import { closing } from "./support/closing.ts";
+import type { TokenReader } from "./token/token-reader.ts";
+
+export interface Explanation {
+  readonly type: JoinDecision["type"] | "bootstrap" | "start" | "exit" | "rejoin";
+  /** The decision, and then the state of each member. */
+  readonly lines: readonly string[];
+}
+
+/** @throws the errors with which the start would fail. */
+export function explainStart(
+  machine: Machine,
+  token: TokenReader,
+  signal: AbortSignal,
+): Promise<Explanation> {
+  return explain(new LocalMachine(machine, token, signal), undefined, signal);
+}
+
+async function explain(
+  local: LocalMachine,
+  peers: PeersVerdict | undefined,
+  signal: AbortSignal,
+): Promise<Explanation> {
+  const { store, data, token, machine } = local;
+  const step = chooseNextStep({ state: store.current, data, report: token.report, peers });
+  switch (step.type) {
+    case "install":
+      return { type: "start", lines: ["start with the data that a recovery has built"] };
+    case "run":
+      return { type: "start", lines: [`start with the data in ${data?.path}`] };
+    case "freeze":
+    case "wait":
+      return { type: "wait", lines: [`wait: ${step.reason}`] };
+    case "exit":
+      return { type: "exit", lines: [`do not start: ${formatProblem(step)}`] };
+    case "check": {
+      // The reported cluster would call this machine soon after its start.
+      await Promise.race([token.refresh(0), machine.clock(signal).sleep(2 * POLL_MS)]);
+      const check = {
+        data: must(data, () => "only data is checked"),
+        introduction: token.report,
+        isDry: true,
+      };
+      return explain(local, await checkRestart(local, check, signal), signal);
+    }
+    case "bootstrap": {
+      const next = await openFounding(local, machine.logger, signal).look();
+      if (next.type === "join") return explain(local, { type: "founded" }, signal);
+      if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
+      const reason =
+        next.type === "found" ? "all founders have registered, including this machine" : next.reason;
+      return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
+    }
+    case "join": {
+      if (data === undefined) return explainJoin(local, step.target, signal);
+      const reason =
+        peers?.type === "rejoin" ? peers.reason : "a recovery has replaced this member's cluster";
+      return { type: "rejoin", lines: [`move the data aside, and join: ${reason}`] };
+    }
+    default:
+      return step satisfies never;
+  }
+}
+
+async function explainJoin(
+  { machine, askAgent }: LocalMachine,
+  target: JoinTarget,
+  signal: AbortSignal,
+): Promise<Explanation> {
+  if (machine.policy.isProxy) return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
+  const clock = machine.clock(signal);
+  const cluster = openTarget(machine.openMembers(askAgent, signal), () => target);
+  const seen = await closing(cluster, signal, async () => {
+    const replacement = new Replacement(cluster, clock, machine.logger);
+    await replacement.observe();
+    await clock.sleep(POLL_MS);
+    return replacement.observe();
+  });
+  const newcomer = toNewcomer(machine, target.size);
+  const decision = decideJoin({ ...newcomer, replaceAfterMs: 0 }, seen, false);
+  const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };
+  const headline =
+    decision.type === "remove"
+      ? `replace ${labelOf(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
+      : `${verbs[decision.type]}: ${decision.reason}`;
+  return {
+    type: decision.type,
+    lines: [headline, ...seen.members.map((member) => describeMember(member, seen))],
+  };
+}

@@ -1,0 +1,65 @@
+/** The job that takes a running member's snapshot and stores it. */
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { fileChunks } from "#lib/files/file-chunks.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { useNameServers } from "#lib/resolver.ts";
+import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import type { BackupInfo } from "../backup/backup-info.ts";
+import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
+import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import { readHead } from "../backup/read-head.ts";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { saveSnapshot } from "../member/data/save-snapshot.ts";
+import type { DatabaseScan } from "../member/data/scan-database.ts";
+import { ownConnector } from "../member/own-connector.ts";
+import { closing } from "../support/closing.ts";
+
+export interface RunningBackupInput extends StoreAccess {
+  readonly settings: AgentSettings;
+  readonly identity: MemberIdentity;
+  /** From a linearizable read just before. The snapshot supplies the index, and may have a higher revision. */
+  readonly info: BackupInfo;
+  /** The caller removes it, because this process may be killed. */
+  readonly workFolder: string;
+}
+
+/** The agent ends a job by killing it. */
+const NEVER = new AbortController().signal;
+
+/** @returns the backup's name. @throws BackupError */
+export async function backUpRunning(input: RunningBackupInput): Promise<string> {
+  const { info, settings, workFolder } = input;
+  useNameServers(settings.nameServers);
+  const file = join(workFolder, "snapshot.db");
+  const snapshot = await takeSnapshot(input, file).catch((error: unknown) => {
+    throw explainSnapshotError(error);
+  });
+  const revision = Math.max(info.revision, snapshot.revision);
+  const lastEntry = { term: info.lastEntry.term, index: snapshot.index };
+  const store = await openStore(input);
+  return store.save({ ...info, revision, lastEntry }, fileChunks(file), settings.backup.keep);
+}
+
+async function takeSnapshot(input: RunningBackupInput, file: string): Promise<DatabaseScan> {
+  const { location, workFolder } = input;
+  makeDirectory(workFolder);
+  const sharesDisk = existsSync(location) && statSync(location).dev === statSync(workFolder).dev;
+  const member = await connectToAnyUrl(input);
+  return closing(member, NEVER, async () => {
+    // A stream does not log in by itself.
+    await readHead(member);
+    return saveSnapshot(member, file, sharesDisk ? 2 : 1, NEVER);
+  });
+}
+
+async function connectToAnyUrl({ settings, identity }: RunningBackupInput): Promise<MemberConnection> {
+  const connect = ownConnector(settings, identity, NEVER);
+  for (let left = settings.member.advertiseClientUrls.length; ; left -= 1) {
+    try {
+      return await connect();
+    } catch (error) {
+      if (left <= 1) throw error;
+    }
+  }
+}

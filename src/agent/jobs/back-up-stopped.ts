@@ -1,0 +1,39 @@
+/** The job that backs up a stopped member before a restore, with every entry of its log. */
+import { createHash } from "node:crypto";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { readMetadata } from "#etcd/wal/contents.ts";
+import { fileChunks } from "#lib/files/file-chunks.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import type { DataLocation } from "../member/data/data-location.ts";
+import { replayLog } from "../member/data/replay-log.ts";
+import { scanDatabase } from "../member/data/scan-database.ts";
+
+export interface StoppedBackupInput extends StoreAccess {
+  readonly data: DataLocation;
+  readonly workFolder: string;
+  /** That of the data's own cluster, so that every backup of the restored cluster counts as newer. */
+  readonly generation: number;
+}
+
+/** Removes no older backup, because the restore may be about to use the oldest. @returns the backup's name. */
+export async function backUpStopped(input: StoppedBackupInput): Promise<string> {
+  const { data, workFolder, generation } = input;
+  const store = await openStore(input);
+  return replayLog(data, workFolder, (path, lastEntry) => {
+    const clusterId = formatId(readMetadata(dataPaths(data).wal).clusterId);
+    const { revision } = scanDatabase(path);
+    const info = { time: Date.now(), clusterId, generation, revision, lastEntry };
+    return store.save(info, readAsSnapshot(path), Number.POSITIVE_INFINITY);
+  });
+}
+
+/** A snapshot is the database, followed by its SHA-256. */
+async function* readAsSnapshot(path: string): AsyncGenerator<Uint8Array> {
+  const hash = createHash("sha256");
+  for await (const chunk of fileChunks(path)) {
+    hash.update(chunk);
+    yield chunk;
+  }
+  yield hash.digest();
+}

@@ -1,0 +1,19 @@
+/** The job that stages a new cluster's data, from a member's data or from a backup. */
+import type { DataLocation } from "../member/data/data-location.ts";
+import { replayLog } from "../member/data/replay-log.ts";
+import { stageCluster } from "../member/data/stage-cluster.ts";
+import type { BuildOptions } from "../ports/disk.ts";
+
+export interface BuildInput extends Omit<BuildOptions, "source"> {
+  /** A stopped member's data, or the path of a fetched backup. */
+  readonly source: DataLocation | string;
+  readonly target: DataLocation;
+  readonly workFolder: string;
+}
+
+/** The log is replayed before the revision is raised, because transactions compare revisions. @returns the `leftIds`. */
+export function buildCluster(input: BuildInput): Promise<readonly string[]> {
+  const { source, target, workFolder } = input;
+  const stage = (path: string): Promise<readonly string[]> => stageCluster(path, target, input);
+  return typeof source === "string" ? stage(source) : replayLog(source, workFolder, stage);
+}

@@ -1,0 +1,17 @@
+/** The work that runs in a child process. A job loads only its own code, because a recovery waits for it. */
+
+export const JOBS = {
+  inspectData: () => import("../member/data/inspect-data.ts"),
+  buildCluster: () => import("./build-cluster.ts"),
+  listBackups: () => import("./read-backups.ts"),
+  fetchBackup: () => import("./read-backups.ts"),
+  backUpRunning: () => import("./back-up-running.ts"),
+  backUpStopped: () => import("./back-up-stopped.ts"),
+};
+
+/** Each module exports a function with its job's name. Its argument and its result are plain data. */
+export type Jobs = {
+  [Name in keyof typeof JOBS]: Awaited<ReturnType<(typeof JOBS)[Name]>> extends Record<Name, infer Job>
+    ? Job
+    : never;
+};

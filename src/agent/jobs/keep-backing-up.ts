@@ -1,0 +1,172 @@
+/** Runs `BackupSchedule` beside a member. The agent only holds the turn, and child processes do the rest. */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { deriveBackupKeys } from "../backup/backup-format.ts";
+import type { BackupInfo } from "../backup/backup-info.ts";
+import type { BackupResults } from "../backup/backup-results.ts";
+import { type BackupPort, BackupSchedule, type BackupTurn } from "../backup/backup-schedule.ts";
+import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
+import type { StoreAccess } from "../backup/open-store.ts";
+import { readHead } from "../backup/read-head.ts";
+import { takeTurn } from "../backup/take-turn.ts";
+import { agentFolder } from "../member/agent-folder.ts";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { ownConnector } from "../member/own-connector.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { closing } from "../support/closing.ts";
+import { readTokenKey } from "../token/open-token.ts";
+import { runBackupJob } from "./run-backup-job.ts";
+import { runJob } from "./run-job.ts";
+
+const LIST_TIMEOUT_MS = 300_000;
+/** A backup is abandoned after this long, or after the interval if that is longer. */
+const SAVE_TIMEOUT_MS = 3_600_000;
+/** A member that waits for its turn or for a quorum lists the backups only this often, because that takes a process. */
+const LISTING_KEPT_MS = 60_000;
+/** The schedule looks only at the newest backups. */
+const LISTED_MAX = 1000;
+
+/** Returns at once without `--backup-to`. Otherwise it runs until the signal aborts, and rejects with its reason. */
+export async function keepBackingUp(
+  settings: AgentSettings,
+  context: AgentContext,
+  identity: MemberIdentity,
+  results: BackupResults,
+  signal: AbortSignal,
+): Promise<void> {
+  const port = new MemberBackups(settings, context, identity, signal);
+  await port.removeSnapshot();
+  if (settings.backup.to === "") return;
+  const { machine } = context;
+  const schedule = new BackupSchedule({
+    name: settings.member.name,
+    clusterId: formatId(identity.clusterId),
+    intervalMs: settings.backup.intervalMs,
+    results,
+    onCurrent: () => context.setFault("backup", undefined),
+    onFailure: (error) => {
+      // The member's stop is not a failed backup.
+      signal.throwIfAborted();
+      machine.logger.warn("the backup failed; the member keeps running, and quorate keeps trying", { error });
+      context.setFault("backup", { code: "backup_failed", ...toProblem(error) });
+    },
+  });
+  const clock = machine.clock(signal);
+  for (;;) await clock.sleep(await schedule.step(port));
+}
+
+class MemberBackups implements BackupPort {
+  readonly date = Date.now;
+  readonly #settings: AgentSettings;
+  readonly #context: AgentContext;
+  readonly #identity: MemberIdentity;
+  readonly #signal: AbortSignal;
+  readonly #connect: () => Promise<MemberConnection>;
+  readonly #workFolder: string;
+  #listing: { readonly backups: readonly BackupInfo[]; readonly untilMs: number } | undefined;
+
+  constructor(settings: AgentSettings, context: AgentContext, identity: MemberIdentity, signal: AbortSignal) {
+    this.#settings = settings;
+    this.#context = context;
+    this.#identity = identity;
+    this.#signal = signal;
+    this.#connect = ownConnector(settings, identity, signal);
+    this.#workFolder = join(agentFolder(settings.member.dataDir), "backup");
+  }
+
+  async list(): Promise<readonly BackupInfo[]> {
+    if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
+      return this.#listing.backups;
+    const input = { ...this.#readAccess(), limit: LISTED_MAX };
+    const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
+    const backups = await runBackupJob(step, this.#signal, (signal) => runJob("listBackups", input, signal));
+    this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
+    return backups;
+  }
+
+  async inTurn(work: (turn: BackupTurn) => Promise<void>): Promise<boolean> {
+    try {
+      const generation = this.#context.generation();
+      // A new cluster soon gets its first report.
+      if (generation === undefined)
+        throw new EnvironmentError(
+          "cluster_unavailable",
+          "this member has no report in which the token follows its cluster",
+        );
+      const member = await this.#connect();
+      return await closing(member, this.#signal, async () => {
+        const release = await takeTurn(member, this.#identity.clusterId);
+        if (release === undefined) return false;
+        // The member that had the turn before may have added a backup.
+        this.#listing = undefined;
+        try {
+          await work({
+            position: () => this.#readPosition(member, generation),
+            save: (info) => this.#save(info),
+          });
+          return true;
+        } finally {
+          await release();
+        }
+      });
+    } catch (error) {
+      throw explain(error);
+    }
+  }
+
+  removeSnapshot(): Promise<void> {
+    return rm(this.#workFolder, { recursive: true, force: true });
+  }
+
+  async #readPosition(member: MemberConnection, generation: number): ReturnType<BackupTurn["position"]> {
+    const { revision, term } = await readHead(member);
+    return {
+      clusterId: formatId(this.#identity.clusterId),
+      generation,
+      revision,
+      lastEntry: { term, index: 0 },
+    };
+  }
+
+  async #save(info: BackupInfo): Promise<void> {
+    const { backup } = this.#settings;
+    const input = {
+      ...this.#readAccess(),
+      settings: this.#settings,
+      identity: this.#identity,
+      info,
+      workFolder: this.#workFolder,
+    };
+    const timeoutMs = Math.max(SAVE_TIMEOUT_MS, backup.intervalMs);
+    const step = { action: "store a backup", location: backup.to, timeoutMs };
+    try {
+      const name = await runBackupJob(step, this.#signal, (signal) => runJob("backUpRunning", input, signal));
+      this.#context.machine.logger.info("saved a backup", { to: backup.to, name });
+    } finally {
+      await this.removeSnapshot();
+    }
+  }
+
+  /** Reads the secret each time, because a wrong one may be corrected while the member runs. */
+  #readAccess(): StoreAccess {
+    const { backup, token } = this.#settings;
+    return { location: backup.to, keys: deriveBackupKeys(readTokenKey(token)) };
+  }
+}
+
+/** Converts a failure to the errors of BackupPort. */
+function explain(cause: unknown): unknown {
+  if (hasCode(cause, "backup_failed") || hasCode(cause, "other_cluster")) return cause;
+  const mayPass =
+    hasCode(cause, "cluster_unavailable") ||
+    hasCode(cause, "learner_not_ready") ||
+    (cause instanceof EtcdError && cause.outcome !== "rejected" && !cause.is("corrupt"));
+  const error = explainSnapshotError(cause);
+  return mayPass
+    ? new EnvironmentError("cluster_unavailable", error.problem, { advice: error.advice, cause })
+    : error;
+}

@@ -1,0 +1,291 @@
+/** Implements `Disk` with a real data directory. The methods are described there. */
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readdirSync,
+  rmdirSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
+import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { memberId } from "#wire/proto/member-id.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { BackupError } from "../backup/backup-error.ts";
+import { deriveBackupKeys } from "../backup/backup-format.ts";
+import type { StoreAccess } from "../backup/open-store.ts";
+import { agentFolder } from "../member/agent-folder.ts";
+import { type DataLocation, listAside, locateAside, locateStaged } from "../member/data/data-location.ts";
+import { installStaged } from "../member/data/install-staged.ts";
+import { clearData } from "../member/data/move-data-aside.ts";
+import { onDisk } from "../member/data/on-disk.ts";
+import { readData, readIdentity } from "../member/data/read-data.ts";
+import { statData } from "../member/data/stat-data.ts";
+import type { BuildOptions, Disk } from "../ports/disk.ts";
+import type { AgentState } from "../rules/agent-state.ts";
+import type { ListedBackup, StoredData } from "../rules/machine-status.ts";
+import type { BackupOrigin } from "../rules/recovery-request.ts";
+import { runBackupJob } from "./run-backup-job.ts";
+import { JOB_MEMORY_MIB, runJob } from "./run-job.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
+
+export interface MachineDiskOptions extends DataLocation {
+  readonly peerUrls: readonly string[];
+  readonly token: string;
+  /** Empty without `--backup-to`. */
+  readonly backupTo: string;
+  /** The member's `--quota-backend-bytes`. A new database above it gets a warning. */
+  readonly quotaBytes?: number | undefined;
+  /** Called only for backups, because a member starts even with a wrong secret. */
+  readonly openKey: () => TokenKey;
+  readonly logger: Logger;
+}
+
+const LIST_TIMEOUT_MS = 10_000;
+const TRANSFER_TIMEOUT_MS = 3_600_000;
+/** More than a year of hourly backups. A longer listing fails, because a shortened one could hide the wanted backup. */
+const LISTED_MAX = 10_000;
+/** A replay holds an index of all revisions. With tiny values, that takes several times the room of the files. */
+const MEMORY_PER_STORED_BYTE = 6;
+
+export class MachineDisk implements Disk {
+  readonly mark: Disk["mark"];
+  readonly #options: MachineDiskOptions;
+  readonly #own: DataLocation;
+  readonly #staged: DataLocation;
+  readonly #workFolder: string;
+  readonly #fetched: string;
+  /** The last inspection of each data directory, by its path. */
+  readonly #inspected = new Map<
+    string,
+    { readonly fingerprint: string; readonly data: StoredData | undefined }
+  >();
+
+  constructor(options: MachineDiskOptions) {
+    const { dataDir, walDir } = options;
+    this.#options = options;
+    this.#own = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
+    this.#staged = locateStaged(this.#own);
+    this.#workFolder = join(agentFolder(dataDir), "work");
+    this.#fetched = join(this.#workFolder, "backup.db");
+    this.mark = openMark(options);
+  }
+
+  readState(): AgentState {
+    return readStateFile(this.#own.dataDir);
+  }
+
+  writeState(state: AgentState): void {
+    writeStateFile(this.#own.dataDir, state);
+  }
+
+  freeBytes(): number {
+    try {
+      const { bavail, bsize } = statfsSync(this.#own.dataDir);
+      return bavail * bsize;
+    } catch {
+      return 0;
+    }
+  }
+
+  readData(): StoredData | undefined {
+    return readData(this.#own);
+  }
+
+  readIdentity(): ReturnType<Disk["readIdentity"]> {
+    return readIdentity(this.#own);
+  }
+
+  inspectData(signal: AbortSignal): Promise<StoredData | undefined> {
+    return this.#inspect(this.#own, signal);
+  }
+
+  async inspectAside(signal: AbortSignal): Promise<readonly StoredData[]> {
+    const found: StoredData[] = [];
+    for (const folder of this.#listAside()) {
+      const location = locateAside(this.#own, folder);
+      const data = await this.#inspect(location, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        // A process that has died says nothing about the data.
+        if (hasCode(error, "job_failed")) throw error;
+        return {
+          ...readIdentity(location),
+          members: [],
+          path: location.dataDir,
+          damage: toProblem(error).problem,
+        };
+      });
+      if (data !== undefined) found.push({ ...data, folder });
+    }
+    return found;
+  }
+
+  prepareToJoin(): void {
+    const { dataDir } = this.#own;
+    const { member, wal } = dataPaths(this.#own);
+    const probe = join(agentFolder(dataDir), "probe");
+    onDisk("write to the data directory", () => {
+      makeDirectory(dirname(probe));
+      writeFileSync(probe, "probe");
+      rmSync(probe);
+      if (dirname(wal) !== member) makeDirectory(dirname(wal));
+      for (const folder of [dataDir, member, dirname(wal)])
+        if (existsSync(folder)) accessSync(folder, constants.W_OK);
+    });
+    forgetProxy(dataDir);
+  }
+
+  moveAside(reason: string): void {
+    onDisk("move the member's data aside", () => clearData(this.#own, reason, this.#options.logger));
+  }
+
+  async listBackups(
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly ListedBackup[] | undefined> {
+    if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
+    const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1 };
+    const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
+    const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
+    if (backups.length <= LISTED_MAX) return backups;
+    throw new BackupError(step.action, `${input.location} has more than ${LISTED_MAX} of them`, {
+      advice: "move those that you do not need now to another place",
+    });
+  }
+
+  async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
+    const input = { ...this.#readAccess(origin), name, file: this.#fetched };
+    this.#prepareWork(this.#fetched);
+    const step = { action: "fetch a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
+    await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
+  }
+
+  async backUpStopped(generation: number, signal: AbortSignal): Promise<void> {
+    const input = {
+      ...this.#readAccess(undefined),
+      data: this.#own,
+      workFolder: this.#workFolder,
+      generation,
+    };
+    this.#prepareWork();
+    const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
+    const step = { action: "store a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
+    const name = await runBackupJob(step, signal, (limited) =>
+      runJob("backUpStopped", input, limited, memoryMib),
+    );
+    this.#options.logger.info("saved a backup", { to: input.location, name });
+  }
+
+  async build(options: BuildOptions, signal: AbortSignal): Promise<readonly string[]> {
+    const data = options.source.type === "data" ? this.#locate(options.source.folder) : undefined;
+    const target = this.#staged;
+    this.#prepareWork(target.dataDir, target.walDir);
+    // If the build finds damage, the next plan must see it too.
+    if (data !== undefined) this.#inspected.delete(data.dataDir);
+    const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
+    const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
+    const leftIds = await runJob("buildCluster", input, signal, estimateMemoryMib(bytes));
+    this.#warnOfQuota();
+    return leftIds;
+  }
+
+  install(): void {
+    onDisk("install the new cluster's data", () => installStaged(this.#own, this.#options.logger));
+    this.discard();
+  }
+
+  discard(): void {
+    const { dataDir, walDir } = this.#staged;
+    // A build that was killed may have left an unfinished log.
+    removeAll([dataDir, walDir, `${walDir}.tmp`, this.#workFolder]);
+  }
+
+  async #inspect(location: DataLocation, signal: AbortSignal): Promise<StoredData | undefined> {
+    const { fingerprint, bytes } = statData(location);
+    // Without files there is nothing heavy to read.
+    if (fingerprint === "") return readData(location);
+    const known = this.#inspected.get(location.dataDir);
+    if (known?.fingerprint === fingerprint) return known.data;
+    const data = await runJob("inspectData", location, signal, estimateMemoryMib(bytes));
+    this.#inspected.set(location.dataDir, { fingerprint, data });
+    return data;
+  }
+
+  #listAside(): string[] {
+    return onDisk("list the data directory", () => listAside(this.#own));
+  }
+
+  #locate(folder: string | undefined): DataLocation {
+    if (folder === undefined) return this.#own;
+    if (this.#listAside().includes(folder)) return locateAside(this.#own, folder);
+    throw new RefusedError("not_recovered", `${this.#own.dataDir} has no folder ${JSON.stringify(folder)}`, {
+      advice: "run `quorate recover` again to see the data that exists",
+    });
+  }
+
+  #readAccess(origin: BackupOrigin | undefined): StoreAccess {
+    const { backupTo, openKey } = this.#options;
+    const location = origin?.location ?? backupTo;
+    if (location === "")
+      throw new RefusedError("backup_missing", "this machine has no location for backups", {
+        advice: "start `quorate join` with --backup-to",
+      });
+    return { location, keys: origin?.keys ?? deriveBackupKeys(openKey()) };
+  }
+
+  /** @param outputs An earlier attempt may have left them. */
+  #prepareWork(...outputs: string[]): void {
+    removeAll(outputs);
+    onDisk("create a folder for the recovery", () => makeDirectory(this.#workFolder));
+  }
+
+  #warnOfQuota(): void {
+    const { quotaBytes = Number.POSITIVE_INFINITY, logger } = this.#options;
+    const path = join(dataPaths(this.#staged).snapshots, "db");
+    const size = measureFile(path);
+    if (size < quotaBytes) return;
+    logger.warn(
+      "the new cluster's database is above its quota, so it will reject writes; raise --quota-backend-bytes",
+      {
+        "db-bytes": size,
+        "quota-bytes": quotaBytes,
+      },
+    );
+  }
+}
+
+/** The mark is in the member's folder, so that it disappears with the data. */
+function openMark(options: MachineDiskOptions): Disk["mark"] {
+  const { member } = dataPaths(options);
+  const mark = nonceMark(member, options.token, memberId(options.peerUrls, options.token));
+  const remove = (): void => {
+    if (!existsSync(member)) return;
+    mark.remove();
+    syncPath(member);
+    // Even an empty folder would keep etcd and the node from starting as a proxy.
+    if (readdirSync(member).length === 0) rmdirSync(member);
+  };
+  return { ...mark, remove: () => onDisk("remove the registration mark", remove) };
+}
+
+function measureFile(path: string): number {
+  return onDisk("read the files of a recovery", () => statSync(path).size);
+}
+
+function estimateMemoryMib(storedBytes: number): number {
+  return JOB_MEMORY_MIB + Math.ceil((MEMORY_PER_STORED_BYTE * storedBytes) / 2 ** 20);
+}
+
+function removeAll(paths: readonly string[]): void {
+  for (const path of paths)
+    onDisk("remove the files of a recovery", () => rmSync(path, { recursive: true, force: true }));
+}

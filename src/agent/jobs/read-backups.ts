@@ -1,0 +1,30 @@
+/** The jobs that read a location of backups. They never write there, because it may be another cluster's. */
+import { rmSync } from "node:fs";
+import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import { checkSnapshot } from "../member/data/scan-database.ts";
+import type { ListedBackup } from "../rules/machine-status.ts";
+
+/** Returns the newest `limit` backups, the newest first. @throws BackupError */
+export async function listBackups(input: StoreAccess & { readonly limit: number }): Promise<ListedBackup[]> {
+  const store = await openStore(input);
+  return (await store.list()).slice(0, input.limit);
+}
+
+/** Downloads a backup to `file`, and reads all its keys. @throws BackupError; RefusedError backup_damaged, backup_missing */
+export async function fetchBackup(
+  input: StoreAccess & { readonly name: string; readonly file: string },
+): Promise<void> {
+  const { name, file } = input;
+  const store = await openStore(input);
+  await store.download(name, file);
+  try {
+    await checkSnapshot(file);
+  } catch (cause) {
+    rmSync(file);
+    if (!hasCode(cause, "snapshot_hash") && !hasCode(cause, "backend_damaged")) throw cause;
+    throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${toProblem(cause).problem}`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,77 @@
+/** Runs heavy or untrusted work in a child process, so that it can neither block the agent nor take it down. */
+import { type ChildProcess, fork } from "node:child_process";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { isUpgraded, locateSibling, withCompileCache } from "#lib/start-thread.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import {
+  decodeFailure,
+  JOB_PROTOCOL,
+  type JobRequest,
+  type JobResponse,
+  RESTART_ADVICE,
+} from "./job-messages.ts";
+import type { Jobs } from "./job-table.ts";
+
+/** Enough for a backup of any size, because backups are streamed. */
+export const JOB_MEMORY_MIB = 384;
+/** The rest of a job's standard error is dropped. */
+const OUTPUT_LENGTH_MAX = 1000;
+
+/**
+ * Settles only when the process has ended. The input travels over the IPC channel, so it may hold secrets.
+ * @throws the job's own error; EnvironmentError job_failed if its process dies; the signal's reason.
+ */
+export async function runJob<Name extends keyof Jobs>(
+  name: Name,
+  input: Parameters<Jobs[Name]>[0],
+  signal: AbortSignal,
+  memoryMib = JOB_MEMORY_MIB,
+): Promise<Awaited<ReturnType<Jobs[Name]>>> {
+  signal.throwIfAborted();
+  const child = startProcess(name, memoryMib);
+  let response: JobResponse | undefined;
+  let output = "";
+  const note = (text: string): void => {
+    output = (output + text).slice(0, OUTPUT_LENGTH_MAX);
+  };
+  const kill = (): void => void child.kill("SIGKILL");
+  signal.addEventListener("abort", kill);
+  child.on("error", (error) => note(error.message));
+  child.stderr?.setEncoding("utf8").on("data", note);
+  child.once("message", (message: JobResponse) => {
+    response = message;
+    // Node can deadlock in `process.exit`, and a connection to a bucket could keep the process from ending by itself.
+    kill();
+  });
+  const request: JobRequest = { protocol: JOB_PROTOCOL, name, input, agentPid: process.pid, memoryMib };
+  child.once("spawn", () => child.send(request));
+  const ending = await new Promise<string>((resolve) => {
+    child.once("close", (code, killedBy) => resolve(killedBy ?? `exit code ${code}`));
+  });
+  signal.removeEventListener("abort", kill);
+
+  signal.throwIfAborted();
+  if (response === undefined)
+    throw processError(name, `ended with ${ending}${output && `: ${printable(output.trim())}`}`);
+  if (response.type !== "done") throw decodeFailure(response);
+  return response.result as Awaited<ReturnType<Jobs[Name]>>;
+}
+
+function startProcess(name: string, memoryMib: number): ChildProcess {
+  try {
+    // The name is an argument only so that `ps` shows it.
+    return fork(locateSibling(import.meta.url, "job-process"), [name], {
+      execArgv: [`--max-old-space-size=${memoryMib}`, "--max-semi-space-size=8"],
+      env: withCompileCache(process.env),
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
+  } catch (error) {
+    throw processError(name, `cannot start: ${messageOf(error)}`);
+  }
+}
+
+function processError(name: string, what: string): EnvironmentError {
+  const advice = isUpgraded() ? RESTART_ADVICE : undefined;
+  return new EnvironmentError("job_failed", `the agent's process for ${name} ${what}`, { advice });
+}

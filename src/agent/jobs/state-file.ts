@@ -1,0 +1,45 @@
+/** Keeps an agent's state in `state.json`. */
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as v from "valibot";
+import { EnvironmentError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { AGENT_STATE } from "../api/schemas.ts";
+import { agentFolder } from "../member/agent-folder.ts";
+import { moveDurably } from "../member/data/move-data-aside.ts";
+import { onDisk } from "../member/data/on-disk.ts";
+import { type AgentState, EMPTY_STATE } from "../rules/agent-state.ts";
+
+const FILE = "state.json";
+
+/** A damaged file is never taken for an empty one, because it may have kept a replaced member down. @throws EnvironmentError data_dir */
+export function readStateFile(dataDir: string): AgentState {
+  const path = join(agentFolder(dataDir), FILE);
+  return onDisk("read the agent's state", () => {
+    if (statSync(path, { throwIfNoEntry: false }) === undefined) return EMPTY_STATE;
+    const parsed = v.safeParse(AGENT_STATE, parseJsonObject(readFileSync(path, "utf8")));
+    if (parsed.success) return parsed.output;
+    const field = v.getDotPath(parsed.issues[0]);
+    const reason = field === null ? "it is not a JSON object" : `${field} is invalid`;
+    throw new EnvironmentError("data_dir", `the agent's state in ${path} is damaged: ${reason}`, {
+      advice:
+        "check with `quorate status` that no recovery is under way, then move that file away and start again; " +
+        "the member's data is not affected",
+    });
+  });
+}
+
+/** Durable and atomic. @throws EnvironmentError data_dir */
+export function writeStateFile(dataDir: string, state: AgentState): void {
+  const folder = agentFolder(dataDir);
+  const temporary = join(folder, `${FILE}.tmp`);
+  onDisk("store the agent's state", () => {
+    makeDirectory(folder);
+    // The folder itself may be new.
+    syncPath(dataDir);
+    writeFileSync(temporary, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o600, flush: true });
+    moveDurably(temporary, join(folder, FILE));
+  });
+}

@@ -1,0 +1,7 @@
+/** The folder of the agent's own files. It stays in place when the member's data is moved aside. */
+import { resolve } from "node:path";
+
+/** Returns the absolute path. Create the folder with `makeDirectory`, which gives it mode 0700. */
+export function agentFolder(dataDir: string): string {
+  return resolve(dataDir, "agent");
+}

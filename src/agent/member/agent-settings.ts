@@ -1,0 +1,69 @@
+/** An agent's settings. They are plain data, so that they can be sent to a child process as JSON. */
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { JoinPolicy } from "../ports/machine.ts";
+import type { Credentials } from "./cluster-access.ts";
+
+/** They include the secret and a password, so they must stay out of logs and command lines. */
+export interface AgentSettings {
+  readonly member: MemberSettings;
+  /** For the member API. */
+  readonly credentials: Credentials;
+  readonly policy: JoinPolicy;
+  /** Undefined if `--agent-port` was not given. */
+  readonly agentPort: number | undefined;
+  readonly backup: BackupSettings;
+  readonly token: TokenSettings;
+  /** A process applies them with `useNameServers`. */
+  readonly nameServers: NodeConfig["nameServers"];
+}
+
+const MEMBER_FIELDS = [
+  "name",
+  "dataDir",
+  "walDir",
+  "forceNewCluster",
+  "listenPeerUrls",
+  "listenClientUrls",
+  "listenClientHttpUrls",
+  "listenMetricsUrls",
+  "advertisePeerUrls",
+  "advertiseClientUrls",
+  "clientTls",
+  "peerTls",
+  "selfSignedCertValidityYears",
+  "cipherSuites",
+  "tlsMinVersion",
+  "tlsMaxVersion",
+] as const;
+
+/** The settings of the wrapped command that the agent needs. */
+export interface MemberSettings extends Pick<NodeConfig, (typeof MEMBER_FIELDS)[number]> {
+  /** The database size at which writes are rejected. Without a quota it is huge but finite, because JSON has no infinity. */
+  readonly quotaBytes: number;
+}
+
+export interface BackupSettings {
+  /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
+  readonly to: string;
+  readonly intervalMs: number;
+  /** The number of backups to keep, at least 1. */
+  readonly keep: number;
+}
+
+export interface TokenSettings {
+  /** The join URL without its secret, which is safe to show. */
+  readonly url: string;
+  /** Unchecked, from the URL, the variable or a pipe. It overrides `secretFile`. */
+  readonly secret: string | undefined;
+  /** Empty if it is not set. */
+  readonly secretFile: string;
+  readonly tls: NodeConfig["discoveryTls"];
+  /** `--discovery-proxy`, or empty. */
+  readonly proxy: string;
+}
+
+export function toMemberSettings(config: NodeConfig): MemberSettings {
+  const fields = Object.fromEntries(MEMBER_FIELDS.map((field) => [field, config[field]]));
+  const quotaBytes = Math.min(config.v3.quotaBytes, Number.MAX_SAFE_INTEGER);
+  return { ...(fields as Omit<MemberSettings, "quotaBytes">), quotaBytes };
+}

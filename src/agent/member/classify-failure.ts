@@ -1,0 +1,25 @@
+/** Finds the cause of a failed request to a member. */
+import { messageOf } from "#lib/errors.ts";
+import { WrongMemberError } from "#wire/etcd/member-connection.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Failure } from "../rules/explain-failure.ts";
+
+/** The wording of Go and OpenSSL. A gRPC status carries nothing else of a failed handshake. */
+const TLS_FAILURE = /\b(?:x509|tls): |(?:^| )certificate\b|SSL alert number/;
+const WILDCARD_URL = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):/;
+
+/** @param error From a gRPC call to the client URL `url`. */
+export function classifyClientFailure(error: unknown, url?: string): Failure {
+  const message = messageOf(error);
+  const text = url === undefined ? message : `${url}: ${message}`;
+  if (message === RPC_ERRORS.noLeader.message) return { cause: "no-leader", text };
+  if (TLS_FAILURE.test(message)) return { cause: "client-certificate", text };
+  const isWrong = error instanceof WrongMemberError || WILDCARD_URL.test(url ?? "");
+  return { cause: isWrong ? "wrong-address" : "unreachable", text };
+}
+
+/** @param error From `requestMember`, whose cause is the socket's error. */
+export function classifyPeerFailure(error: unknown): Failure {
+  const isTls = error instanceof Error && TLS_FAILURE.test(messageOf(error.cause));
+  return { cause: isTls ? "peer-certificate" : "unreachable", text: messageOf(error) };
+}

@@ -1,0 +1,38 @@
+/** Where a machine keeps its member's data, the data that it has moved aside, and the data that it has staged. */
+import { existsSync, readdirSync } from "node:fs";
+import { join, relative, resolve, sep } from "node:path";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { agentFolder } from "../agent-folder.ts";
+
+/** A data directory. An empty `walDir` means `member/wal`. */
+export interface DataLocation {
+  readonly dataDir: string;
+  readonly walDir: string;
+}
+
+/** Returns the names of the `aside-…` folders, the oldest first. */
+export function listAside({ dataDir }: DataLocation): string[] {
+  const entries = existsSync(dataDir) ? readdirSync(dataDir, { withFileTypes: true }) : [];
+  return entries
+    .filter((entry) => entry.isDirectory() && entry.name.startsWith("aside-"))
+    .map(({ name }) => name)
+    .toSorted();
+}
+
+export function locateAside(own: DataLocation, folder: string): DataLocation {
+  const location = relocate(own, resolve(own.dataDir, folder), folder);
+  // The data may be from a time before `--wal-dir` was set.
+  return existsSync(location.walDir) ? location : { ...location, walDir: "" };
+}
+
+export function locateStaged(own: DataLocation): DataLocation {
+  return relocate(own, join(agentFolder(own.dataDir), "staged"), "staged");
+}
+
+/** A separate log stays beside `--wal-dir` and gets a suffix, because a rename cannot cross file systems. */
+function relocate(own: DataLocation, dataDir: string, suffix: string): DataLocation {
+  const paths = dataPaths(own);
+  const wal = resolve(paths.wal);
+  const isInside = wal.startsWith(resolve(paths.member) + sep);
+  return { dataDir, walDir: isInside ? join(dataDir, relative(own.dataDir, wal)) : `${wal}.${suffix}` };
+}

@@ -1,0 +1,19 @@
+/** Puts a recovered cluster's data in the place of the member's. */
+import { existsSync } from "node:fs";
+import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { type DataLocation, locateStaged } from "./data-location.ts";
+import { clearData, moveDurably } from "./move-data-aside.ts";
+
+/** Each step removes its own precondition, so another call continues after a crash. @throws EnvironmentError, or a system error. */
+export function installStaged(location: DataLocation, logger: Logger): void {
+  const own = dataPaths(location);
+  const staged = dataPaths(locateStaged(location));
+  if (existsSync(staged.member)) {
+    clearData(location, "a recovery or a restore has built a new cluster on this machine", logger);
+    forgetProxy(location.dataDir);
+    moveDurably(staged.member, own.member);
+  }
+  if (existsSync(staged.wal)) moveDurably(staged.wal, own.wal);
+}

@@ -1,0 +1,89 @@
+/** Finds the snapshot, the database and the part of the log from which a member would start. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { EMPTY_LOG, type LogPosition } from "#agent/rules/log-position.ts";
+import { hasBboltData } from "#etcd/bbolt/reader.ts";
+import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { decodeContext } from "#etcd/members/member-json.ts";
+import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { consistentIndexOf } from "#node/storage/consistent-index.ts";
+import { generationPath, newestGeneration } from "#node/storage/generations.ts";
+import type { Entry } from "#raft/message.ts";
+import { readDatabaseFile } from "./database-file.ts";
+import { StoredLog } from "./stored-log.ts";
+
+export interface MemberFiles {
+  /** The index is 0 if the log is complete. The file may be missing. */
+  readonly snapshot: { readonly index: number; readonly path: string };
+  /** It can be absent only while the log is complete. */
+  readonly database: DatabaseHead | undefined;
+  /** The database lacks the entries above this index. */
+  readonly appliedIndex: number;
+  readonly lastEntry: LogPosition;
+  /** Yields all entries above an index, committed or not. An entry's data is valid until the next one is read. */
+  readEntries(after: number): Iterable<Entry>;
+}
+
+interface DatabaseHead {
+  readonly path: string;
+  readonly index: number;
+  readonly members: readonly Member[];
+}
+
+/** Checks the whole log, but only the head of the database. @throws EnvironmentError */
+export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
+  const log = new StoredLog(wal);
+  const own = findOwnDatabase(snapshots);
+  const toPath = ({ term, index }: LogPosition): string =>
+    join(snapshots, `${paddedHex(term)}-${paddedHex(index)}.snap`);
+  const start =
+    log.marks.find((mark) => mark.index <= (own?.index ?? 0) || existsSync(toPath(mark))) ?? EMPTY_LOG;
+  const database = chooseDatabase(snapshots, own, start.index);
+  const appliedIndex = Math.max(start.index, database?.index ?? 0);
+  const end = log.findEnd(start);
+  return {
+    snapshot: { index: start.index, path: toPath(start) },
+    database,
+    appliedIndex,
+    // etcd applies a committed entry while it still writes that entry to its log.
+    lastEntry: { term: end.term, index: Math.max(end.index, appliedIndex) },
+    readEntries: (after) => log.readEntries(after, end.index),
+  };
+}
+
+/** After an interrupted migration, the folder has both etcd's database and a node's. The newer one counts. */
+function findOwnDatabase(folder: string): DatabaseHead | undefined {
+  const generation = existsSync(folder) ? newestGeneration(folder) : 0;
+  const paths = generation > 0 ? [generationPath(folder, generation)] : [];
+  if (hasBboltData(join(folder, "db"))) paths.push(join(folder, "db"));
+  return paths.map(readHead).toSorted((a, b) => b.index - a.index)[0];
+}
+
+function chooseDatabase(
+  folder: string,
+  own: DatabaseHead | undefined,
+  needed: number,
+): DatabaseHead | undefined {
+  if ((own?.index ?? 0) >= needed) return own;
+  // A crash may have interrupted the installation of the leader's database.
+  const received = ["db", "sqlite"]
+    .map((format) => join(folder, `${paddedHex(needed)}.snap.${format}`))
+    .find((path) => existsSync(path));
+  if (received !== undefined) return readHead(received);
+  // A database that was never used has no index. One that etcd has created in place of a lost file has no members either.
+  if (own?.index === 0 && own.members.length > 0) return own;
+  throw new EnvironmentError(
+    "backend_behind",
+    `the database in ${folder} is missing, or older than the snapshot at index ${needed}`,
+  );
+}
+
+function readHead(path: string): DatabaseHead {
+  return readDatabaseFile(path, (file) => ({
+    path,
+    index: consistentIndexOf(file),
+    members: file.values("members").flatMap((value) => decodeContext(value)?.member ?? []),
+  }));
+}

@@ -1,0 +1,71 @@
+/** Finds out whose data a member has, and whether its files prove that it cannot start. */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Disk } from "#agent/ports/disk.ts";
+import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { readMetadata } from "#etcd/wal/contents.ts";
+import { walExists } from "#etcd/wal/wal.ts";
+import { EnvironmentError, hasCode } from "#lib/errors.ts";
+import { hasMemberData } from "#node/member/data/has-member-data.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { DataLocation } from "./data-location.ts";
+import { type MemberFiles, openMemberFiles } from "./member-files.ts";
+import { explainDiskError } from "./on-disk.ts";
+import { replayMembers } from "./replay-members.ts";
+
+/** A file that cannot be read proves nothing about its contents, so its codes are not among these. */
+const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "backend_behind"] as const;
+
+/**
+ * Checks the whole log of a stopped member, but only the head of its database. @returns undefined without data.
+ * @throws EnvironmentError if a file cannot be read, or if the data seems damaged while a member runs on it.
+ */
+export function readData(location: DataLocation): StoredData | undefined {
+  const data = describeData(location);
+  const { member, wal } = dataPaths(location);
+  // The files of a running member change while they are read.
+  if (data?.damage !== undefined && existsSync(member)) lockDataDir(location.dataDir, wal).release();
+  return data;
+}
+
+/** Reads the IDs at the head of the log, which may be in use. @returns undefined unless they are readable. */
+export function readIdentity(location: DataLocation): ReturnType<Disk["readIdentity"]> {
+  try {
+    const { clusterId, nodeId } = readMetadata(dataPaths(location).wal);
+    const path = resolve(location.dataDir);
+    return { clusterId: formatId(clusterId), memberId: formatId(nodeId), members: [], path };
+  } catch {
+    // `readData` explains what is wrong with the log.
+    return undefined;
+  }
+}
+
+/** Reads the files once. The caller must rule out that a running member has caused the damage. @throws EnvironmentError */
+export function describeData(
+  location: DataLocation,
+  readContents?: (files: MemberFiles, memberId: bigint) => DataContents,
+): StoredData | undefined {
+  const paths = dataPaths(location);
+  let data: StoredData = readIdentity(location) ?? { members: [], path: resolve(location.dataDir) };
+  try {
+    if (!hasMemberData(location)) return undefined;
+    const { clusterId, nodeId } = readMetadata(paths.wal);
+    const files = openMemberFiles(paths);
+    data = {
+      ...data,
+      clusterId: formatId(clusterId),
+      memberId: formatId(nodeId),
+      members: replayMembers(files),
+    };
+    return { ...data, contents: readContents?.(files, nodeId) };
+  } catch (error) {
+    if (!(error instanceof EnvironmentError) || !DAMAGE.some((code) => hasCode(error, code)))
+      throw explainDiskError("read the member's data", error);
+    if (error.code !== "log_gone") return { ...data, damage: error.problem };
+    // The log is only in another place than --wal-dir says.
+    if (walExists(dataPaths({ ...location, walDir: "" }).wal)) throw error;
+    return { ...data, damage: `${error.problem} (--wal-dir)` };
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Applies the rest of a stopped member's log to a copy of its database. A member acknowledges a write before its database
+ * has stored it, and a follower may not even know that the write was committed. So every entry counts.
+ */
+import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import type { LogPosition } from "#agent/rules/log-position.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { dataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { EnvironmentError, orRefusal, RefusedError } from "#lib/errors.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
+import { VERSION_KEY } from "#node/membership/store-keys.ts";
+import { readVersion } from "#node/replica/member-buckets.ts";
+import { DEFAULT_COST, hashPassword } from "#node/state/auth/bcrypt.ts";
+import { commandIn } from "#node/state/command.ts";
+import { mayHaveOldMembers } from "#node/state/old-members.ts";
+import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
+import type { Backend } from "#node/storage/backend.ts";
+import { exportDatabase } from "#node/storage/export-backend.ts";
+import { generationPath } from "#node/storage/generations.ts";
+import { importBbolt } from "#node/storage/import-bbolt.ts";
+import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
+import { createFile } from "#node/storage/sqlite-file.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
+import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
+import type { DataLocation } from "./data-location.ts";
+import { isSqlite } from "./database-file.ts";
+import { type MemberFiles, openMemberFiles } from "./member-files.ts";
+
+const OPTIONS: V3Options = {
+  // No time passes here, and a member raises a short TTL to its own minimum when it loads the lease.
+  leases: { minTtl: 1, retryMs: 0, checkpointMs: undefined, isCheckpointKept: false },
+  auth: { tokens: undefined, hashPassword: (password) => hashPassword(password, DEFAULT_COST) },
+  // A quota rejects an entry only through an alarm, which is in the log itself.
+  quotaBytes: Number.POSITIVE_INFINITY,
+};
+
+/**
+ * Locks the data, and passes `use` a bbolt file with every entry. That file may be the member's own, so `use` only reads it.
+ * @param workFolder Must exist, and have room for two copies of the database.
+ * @throws EnvironmentError, RefusedError, or a system error.
+ */
+export async function replayLog<T>(
+  location: DataLocation,
+  workFolder: string,
+  use: (path: string, lastEntry: LogPosition) => Promise<T>,
+): Promise<T> {
+  const paths = dataPaths(location);
+  makeDataFolder(paths.member);
+  const folder = mkdtempSync(join(workFolder, "replay-"));
+  const lock = lockDataDir(location.dataDir, paths.wal);
+  try {
+    const files = openMemberFiles(paths);
+    return await use(await completeDatabase(files, folder), files.lastEntry);
+  } finally {
+    lock.release();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+async function completeDatabase(files: MemberFiles, workFolder: string): Promise<string> {
+  const source = files.database?.path;
+  const isBehind = hasPendingRequest(files);
+  if (source !== undefined && !isSqlite(source) && !isBehind) return source;
+
+  const folder = join(workFolder, "copy");
+  makeDataFolder(folder);
+  await copyToSqlite(source, generationPath(folder, 1));
+  if (isBehind) {
+    const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
+    try {
+      applyEntries(backend, files.readEntries(files.appliedIndex));
+      // Unlike `close`, this throws if a write has failed.
+      await backend.makeDurable();
+    } finally {
+      await backend.close();
+    }
+  }
+  const { path } = await exportDatabase(folder, join(workFolder, "db"));
+  rmSync(folder, { recursive: true });
+  return path;
+}
+
+function hasPendingRequest(files: MemberFiles): boolean {
+  for (const entry of files.readEntries(files.appliedIndex))
+    if (readPayload(entry).type === "v3") return true;
+  return false;
+}
+
+async function copyToSqlite(source: string | undefined, target: string): Promise<void> {
+  if (source === undefined) createFile(target);
+  else if (!isSqlite(source)) await importBbolt(source, target);
+  else
+    for (const suffix of ["", "-wal"].filter((each) => existsSync(source + each)))
+      copyFileSync(source + suffix, target + suffix, constants.COPYFILE_FICLONE);
+}
+
+/**
+ * A request that fails here, for example for lack of a permission, has failed on the members too. etcd 3.4 does not store
+ * its index after every kind of request, so a few are applied again, exactly as its own restart would do.
+ */
+function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
+  const machine = runToEnd(V3Machine.opening(backend, OPTIONS));
+  // The version selects the checks. It is not stored, because the new cluster's member decides on its own.
+  let clusterVersion = readVersion(backend) || undefined;
+  for (const entry of entries) {
+    const { index, term } = entry;
+    const payload = readPayload(entry);
+    if (payload.type === "v2" && payload.request.path === VERSION_KEY) clusterVersion = payload.request.val;
+    if (payload.type === "v3") {
+      clusterVersion = payload.request.clusterVersionSet?.ver ?? clusterVersion;
+      const hasOldMembers = mayHaveOldMembers(clusterVersion);
+      machine.apply(payload.request, { index, now: 0, isServing: false, hasOldMembers, clusterVersion });
+    }
+    backend.setConsistentIndex(index, term);
+  }
+}
+
+/** A change of the members counts as empty. @throws EnvironmentError unknown_entry */
+function readPayload({ type, index, data }: Entry): EntryPayload {
+  if (type !== EntryType.normal) return { type: "empty" };
+  // The state machines keep views into a request, and the log's reader reuses its buffer.
+  const payload = orRefusal(() => decodePayload(new Uint8Array(data)));
+  if (payload instanceof RefusedError) throw unknownEntryError(index, payload.problem);
+  if (payload.type === "v3" && commandIn(payload.request) === undefined)
+    throw unknownEntryError(index, `it holds the unknown request ${JSON.stringify(payload.name)}`);
+  return payload;
+}
+
+function unknownEntryError(index: number, reason: string): EnvironmentError {
+  return new EnvironmentError("unknown_entry", `cannot apply entry ${index} of the member's log: ${reason}`, {
+    advice:
+      "upgrade quorate if etcd is newer than it; otherwise choose another machine's data with " +
+      "`quorate recover --from NAME`, or a backup with `quorate restore --time latest`",
+  });
+}

@@ -1,0 +1,71 @@
+/** Works out a cluster's members after every entry of one member's log, committed or not. */
+import { existsSync, readFileSync } from "node:fs";
+import type { Member } from "#etcd/members/member.ts";
+import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
+import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
+import { orRefusal, RefusedError } from "#lib/errors.ts";
+import { Cluster } from "#node/membership/cluster.ts";
+import { attributesKey } from "#node/membership/store-keys.ts";
+import { clusterIn } from "#node/replica/replicated-state.ts";
+import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { confChangeV1 } from "#raft/conf.ts";
+import { confChangeIn } from "#raft/conf-entry.ts";
+import { type Entry, EntryType } from "#raft/message.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { decodePayload } from "#wire/proto/payload.ts";
+import { EMPTY_REQUEST } from "#wire/proto/request.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { MemberFiles } from "./member-files.ts";
+
+/** The list is empty for a learner that has received nothing yet. @throws EnvironmentError, or a system error. */
+export function replayMembers(files: MemberFiles): ReportedMember[] {
+  const stored = files.database?.members ?? [];
+  // The database is only the second choice, because some releases of etcd 3.5 never update a member there.
+  const restored = files.snapshot.index === 0 ? createCluster([]) : readSnapshot(files.snapshot.path);
+  const cluster = restored ?? createCluster(stored);
+  for (const entry of files.readEntries(restored === undefined ? files.appliedIndex : files.snapshot.index)) {
+    // An unreadable entry has changed no member: etcd stops there, and a node skips it.
+    orRefusal(() =>
+      entry.type === EntryType.normal ? applyAttributes(cluster, entry) : applyChange(cluster, entry, stored),
+    );
+  }
+  return cluster.members.map((member) => ({
+    ...member,
+    id: formatId(member.id),
+    // A snapshot lacks the name of a founding member until that member starts.
+    name: member.name || (stored.find(({ id }) => id === member.id)?.name ?? ""),
+  }));
+}
+
+function readSnapshot(path: string): Cluster | undefined {
+  if (!existsSync(path)) return undefined;
+  const cluster = orRefusal(() => clusterIn(decodeSnapFile(readFileSync(path)).data));
+  return cluster instanceof RefusedError || cluster.members.length === 0 ? undefined : cluster;
+}
+
+function createCluster(members: readonly Member[]): Cluster {
+  const cluster = new Cluster(0n, new TreeStore());
+  for (const member of members)
+    cluster.applyChecked(confChangeV1("addNode", member.id, encodeMemberContext(member)), 0n);
+  return cluster;
+}
+
+/** The log also holds the changes that every member has rejected. */
+function applyChange(cluster: Cluster, entry: Entry, stored: readonly Member[]): void {
+  const change = confChangeIn(entry);
+  if (change?.version !== 1) return;
+  // Only the database shows whether `--max-learners` has allowed another learner.
+  const learnersMax = stored.some(({ id }) => id === change.nodeId) ? Number.POSITIVE_INFINITY : 1;
+  if (cluster.check(change, 0n, learnersMax) === undefined) cluster.applyChecked(change, 0n);
+}
+
+/** A member publishes its name and client URLs with a v2 request up to etcd 3.5, and with a v3 request since. */
+function applyAttributes(cluster: Cluster, { data }: Entry): void {
+  const payload = decodePayload(data);
+  if (payload.type === "v2") cluster.applyRequest(payload.request, 0n);
+  const published = payload.type === "v3" ? payload.request.clusterMemberAttrSet : undefined;
+  if (published?.memberAttributes === undefined) return;
+  const path = attributesKey(published.memberId);
+  const val = renderAttributes(published.memberAttributes);
+  cluster.applyRequest({ ...EMPTY_REQUEST, id: 0n, method: "PUT", path, val }, 0n);
+}

@@ -1,0 +1,42 @@
+/** Reads every item of a database, which proves that its structure is intact. */
+import { LEFT_KEY, parseLeft } from "#agent/rules/join-record.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { BUCKETS } from "#node/storage/backend.ts";
+import { consistentIndexOf } from "#node/storage/consistent-index.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/revision-key.ts";
+import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { readDatabaseFile } from "./database-file.ts";
+
+export interface DatabaseScan {
+  /** The index of the last entry that the database has applied. */
+  readonly index: number;
+  readonly revision: number;
+  readonly leftIds: readonly string[];
+}
+
+const LEFT = utf8Encode(LEFT_KEY);
+
+/** @throws the errors of `readDatabaseFile`. */
+export function scanDatabase(path: string): DatabaseScan {
+  return readDatabaseFile(path, (file) => {
+    for (const bucket of BUCKETS) file.values(bucket);
+    // A compaction can remove the last revision, if that was a deletion.
+    const compacted = file.get("meta", utf8Encode(SCHEDULED_COMPACTION));
+    let revision = Math.max(1, compacted === undefined ? 0 : decodeRevisionKey(compacted).main);
+    let left = "";
+    for (const stored of file.revisions()) {
+      revision = Math.max(revision, stored.main);
+      const { key, value } = decodeKeyValue(stored.value);
+      if (compareBytes(key, LEFT) === 0) left = utf8Decode(value);
+    }
+    return { index: consistentIndexOf(file), revision, leftIds: parseLeft(left) };
+  });
+}
+
+/** Scans a file of `etcdctl snapshot save`. @throws also RefusedError snapshot_hash. */
+export async function checkSnapshot(path: string): Promise<DatabaseScan> {
+  await checkSnapshotHash(path);
+  return scanDatabase(path);
+}

@@ -1,0 +1,53 @@
+/** Writes the data directory of a recovered cluster's first member. */
+
+import { dirname } from "node:path";
+import type { BuildOptions } from "#agent/ports/disk.ts";
+import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/join-record.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
+import { restoreMember } from "#node/member/data/restore-member.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import type { DataLocation } from "./data-location.ts";
+import { scanDatabase } from "./scan-database.ts";
+
+/** They describe a change of the old cluster's members, and the new cluster's machines would wait for its end. */
+const OBSOLETE_KEYS = [JOIN_LOCK_KEY, JOIN_RECORD_KEY].map((key) => utf8Encode(key));
+
+/**
+ * @param path A bbolt file. @param target Must be empty. It is durable afterwards.
+ * @returns the IDs of the members that had left. @throws EnvironmentError, RefusedError, or a system error.
+ */
+export async function stageCluster(
+  path: string,
+  target: DataLocation,
+  { cluster, revision }: Omit<BuildOptions, "source">,
+): Promise<readonly string[]> {
+  const source = scanDatabase(path);
+  if (revision <= source.revision)
+    throw new RefusedError(
+      "not_recovered",
+      `the new cluster would start at revision ${revision}, but its data already has revision ${source.revision}`,
+      { advice: "run the command again, because each attempt starts at a higher revision" },
+    );
+  const { member, wal } = dataPaths(target);
+  await restoreMember({
+    path,
+    founded: cluster,
+    name: cluster.members[0]?.name ?? "",
+    dataDir: target.dataDir,
+    walDir: wal,
+    bumpTo: () => revision,
+    clearsAlarms: true,
+    omitsRevision: isObsolete,
+  });
+  for (const folder of [member, target.dataDir, dirname(target.dataDir)]) syncPath(folder);
+  return source.leftIds;
+}
+
+function isObsolete(stored: Uint8Array): boolean {
+  const { key } = decodeKeyValue(stored);
+  return OBSOLETE_KEYS.some((each) => compareBytes(each, key) === 0);
+}

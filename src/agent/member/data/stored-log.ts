@@ -1,0 +1,94 @@
+/** Reads a member's log without holding its entries in memory. It changes no file, so a torn tail is only left out. */
+
+import type { LogPosition } from "#agent/rules/log-position.ts";
+import { decoded, nextState } from "#etcd/wal/contents.ts";
+import { type LocatedRecord, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
+import { decodeMark, RecordType } from "#etcd/wal/record.ts";
+import { mismatch, unusable } from "#etcd/wal/wal-error.ts";
+import { EMPTY_HARD_STATE, type Entry } from "#raft/message.ts";
+import { decodeEntry } from "#raft/raftpb.ts";
+
+/** Entries of one term that were written one after the other, and never overwritten. It begins at this path and offset. */
+interface Run extends Pick<LocatedRecord, "path" | "offset"> {
+  readonly term: number;
+  readonly first: number;
+  last: number;
+}
+
+/** Everything throws EnvironmentError wal_corrupt, wal_mismatch or wal_open. */
+export class StoredLog {
+  /** The snapshots that a member could start from, the newest first. */
+  readonly marks: readonly LogPosition[];
+  readonly #directory: string;
+  readonly #runs: Run[] = [];
+
+  /** Verifies the checksums of the whole log. */
+  constructor(directory: string) {
+    this.#directory = directory;
+    const marks: LogPosition[] = [];
+    let state = EMPTY_HARD_STATE;
+    for (const record of this.#readRecords(undefined)) {
+      if (record.type === RecordType.entry) this.#add(decoded(record, decodeEntry), record);
+      else if (record.type === RecordType.snapshot) marks.push(decoded(record, decodeMark));
+      else if (record.type === RecordType.state) state = nextState(state, record);
+    }
+    this.marks = marks.filter(({ index }) => index <= state.commit).toSorted((a, b) => b.index - a.index);
+  }
+
+  /** Returns the last entry, committed or not, and checks that none is missing between the snapshot and it. */
+  findEnd(snapshot: LogPosition): LogPosition {
+    let end = { term: snapshot.term, index: snapshot.index };
+    for (const { term, first, last } of this.#runs) {
+      // Terms never decrease along a log, so a leader's snapshot has superseded the entries of earlier terms.
+      if (last <= snapshot.index || term < snapshot.term) continue;
+      if (first > end.index + 1) throw mismatch(this.#directory, `entry ${first} follows entry ${end.index}`);
+      end = { term, index: last };
+    }
+    return end;
+  }
+
+  /** Yields the entries above the index `after`, up to `last`. An entry's data is valid until the next one is read. */
+  *readEntries(after: number, last: number): Generator<Entry> {
+    if (after >= last) return;
+    const runs = this.#runs.filter((run) => run.last > after).values();
+    let run = runs.next().value;
+    let next = after + 1;
+    for (const record of this.#readRecords(next)) {
+      if (run === undefined) break;
+      const isBefore = record.path === run.path ? record.offset < run.offset : record.path < run.path;
+      if (isBefore || record.type !== RecordType.entry) continue;
+      const entry = decoded(record, decodeEntry);
+      if (entry.index !== next) continue;
+      yield entry;
+      if (next === last) return;
+      if (next === run.last) run = runs.next().value;
+      next += 1;
+    }
+    throw mismatch(this.#directory, `entry ${next} is missing`);
+  }
+
+  /** An entry replaces all entries at its index and after it. */
+  #add({ index, term }: Entry, { path, offset }: LocatedRecord): void {
+    const runs = this.#runs;
+    const current = runs.at(-1);
+    if (current?.term === term && current.last + 1 === index) {
+      current.last = index;
+      return;
+    }
+    runs.length = runs.findLastIndex(({ first }) => first < index) + 1;
+    const before = runs.at(-1);
+    if (before !== undefined) before.last = Math.min(before.last, index - 1);
+    runs.push({ term, first: index, last: index, path, offset });
+  }
+
+  /** @param index The first entry that is needed, or undefined for the whole log. */
+  *#readRecords(index: number | undefined): Generator<LocatedRecord> {
+    const directory = this.#directory;
+    try {
+      const oldest = listSegments(directory)[0]?.index ?? 0;
+      yield* readRecords(directory, selectSegments(directory, Math.max(oldest, index ?? 0)));
+    } catch (error) {
+      throw unusable(directory, error);
+    }
+  }
+}

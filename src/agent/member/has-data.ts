@@ -1,0 +1,18 @@
+/** Quick looks at a data directory, for a member without a join URL. */
+import { existsSync, readdirSync } from "node:fs";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { hasMemberData } from "#node/member/data/has-member-data.ts";
+import type { MemberSettings } from "./agent-settings.ts";
+
+type Folders = Pick<MemberSettings, "dataDir" | "walDir">;
+
+/** Whether the member restarts from its log. @throws EnvironmentError log_gone if it has data but no log. */
+export function hasData(folders: Folders): boolean {
+  return hasMemberData(folders);
+}
+
+/** etcd and the node both create their database before they can vote. */
+export function mayHaveVoted(folders: Folders): boolean {
+  const { snapshots } = dataPaths(folders);
+  return existsSync(snapshots) && readdirSync(snapshots).length > 0;
+}

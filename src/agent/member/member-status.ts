@@ -1,0 +1,167 @@
+/** Reads the state of this machine's member from its `/metrics` and `/members`, which need no quorum and no login. */
+import { statSync } from "node:fs";
+import { gunzipSync } from "node:zlib";
+import type { TlsFlags } from "#etcd/config/node-config.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { readMetadata } from "#etcd/wal/contents.ts";
+import { listSegments } from "#etcd/wal/log-reader.ts";
+import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
+import { getMembers } from "#node/peer/cluster-http.ts";
+import { dialTarget, hostHeaderOf } from "#wire/client/dial-target.ts";
+import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { Metadata } from "#wire/proto/metadata.ts";
+import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
+import { parseMemberMetrics } from "../rules/peer-traffic.ts";
+import type { AgentSettings } from "./agent-settings.ts";
+import { findFirstExpiry, findInvalidCertificate } from "./own-certificates.ts";
+import { OwnPort, type PortAnswer, type PortFailure } from "./own-port.ts";
+import { toReportedMember } from "./read-cluster.ts";
+
+const TIMEOUT_MS = 800;
+/** For `/version`, which tells a busy member from one that serves no clients yet. */
+const VERSION_TIMEOUT_MS = 200;
+const METRICS_BYTES_MAX = 4 * 1024 * 1024;
+const STALLED: Problem = {
+  problem: "the member does not answer its agent in time",
+  advice: "check whether it is paused, overloaded or still reading its log",
+};
+
+interface OwnMember {
+  /** Changes with the files in the log's folder. */
+  readonly logVersion: string;
+  readonly identity: Metadata;
+  readonly client: OwnPort;
+  readonly peer: OwnPort;
+}
+
+/** The connections are kept between calls. They close when they are idle, and do not keep the process alive. */
+const ownMembers = new WeakMap<AgentSettings, OwnMember>();
+
+/** Takes about a second at most, and never rejects. Pass the same `settings` object each time. */
+export async function readMemberStatus(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
+  const status = await askMember(settings, signal).catch(
+    (error: unknown): MemberStatus => ({ role: "unknown", fault: toProblem(error) }),
+  );
+  const fault = hasLeader(status) ? undefined : (findInvalidCertificate(settings) ?? status.fault);
+  return { ...status, fault, certificate: findFirstExpiry(settings.member) };
+}
+
+async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
+  const own = findOwnMember(settings);
+  if (own === undefined) return { role: "starting" };
+  const { clusterId, nodeId } = own.identity;
+  // `--host-whitelist` need not list the address that the agent dials.
+  const advertised = settings.member.advertiseClientUrls.map(dialTarget).find((target) => target?.host);
+  const host = advertised === undefined ? "localhost" : hostHeaderOf(advertised);
+  const askPeerPort = (): Promise<PortAnswer<ClusterMembers>> =>
+    own.peer.request((url, options) => readMembers(url, clusterId, options), TIMEOUT_MS, signal);
+  const [metrics, early] = await Promise.all([
+    own.client.request((url, options) => readMetrics(url, host, nodeId, options), TIMEOUT_MS, signal),
+    askPeerPort(),
+  ]);
+  // A starting etcd holds the metrics back until it is ready. Until then it lists its --initial-cluster, without learners.
+  const isUnpublished =
+    early.type === "answer" &&
+    early.value.members.some(({ id, clientUrls }) => id === formatId(nodeId) && clientUrls.length === 0);
+  const members = metrics.type === "answer" && isUnpublished ? await askPeerPort() : early;
+  const cluster = members.type === "answer" ? members.value : undefined;
+  if (metrics.type === "answer") return { ...metrics.value, cluster };
+  if (metrics.type === "failed") {
+    // `/members` does not say who answers, so it counts only if the client port has not shown another program.
+    const isStranger = metrics.error.code === "wrong_address";
+    return { role: "unknown", fault: describeFailure(metrics), cluster: isStranger ? undefined : cluster };
+  }
+  if (metrics.type === "closed") return { role: "starting", cluster };
+  // etcd opens its client port at once, but accepts connections there only after it has reached a quorum.
+  const isStalled = members.type === "timeout" || (await servesClients(own.client, signal));
+  return isStalled || signal.aborted
+    ? { role: "unknown", fault: STALLED, cluster }
+    : { role: "starting", cluster };
+}
+
+/** Reads the IDs again only if the data may have been replaced. @returns undefined until the member has a log. */
+function findOwnMember(settings: AgentSettings): OwnMember | undefined {
+  const { wal } = dataPaths(settings.member);
+  const folder = statSync(wal, { throwIfNoEntry: false });
+  const logVersion = `${folder?.ino} ${folder?.ctimeMs}`;
+  const known = ownMembers.get(settings);
+  if (known?.logVersion === logVersion) return known;
+  if (listSegments(wal).length === 0) return undefined;
+  const own = { ...(known ?? openPorts(settings)), logVersion, identity: readMetadata(wal) };
+  ownMembers.set(settings, own);
+  return own;
+}
+
+function openPorts({ member, credentials }: AgentSettings): Pick<OwnMember, "client" | "peer"> {
+  const { listenMetricsUrls, listenClientHttpUrls, listenClientUrls } = member;
+  // With --listen-client-http-urls, the client URLs serve only gRPC.
+  const httpUrls = listenClientHttpUrls.length > 0 ? listenClientHttpUrls : listenClientUrls;
+  const peerPair = toKeyPair(member.peerTls);
+  const clientPairs = [
+    { certFile: credentials.cert, keyFile: credentials.key },
+    toKeyPair(member.clientTls),
+    peerPair,
+  ];
+  return {
+    client: new OwnPort([...listenMetricsUrls, ...httpUrls], member.advertiseClientUrls, clientPairs),
+    peer: new OwnPort(member.listenPeerUrls, member.advertisePeerUrls, [peerPair]),
+  };
+}
+
+function toKeyPair(flags: TlsFlags): KeyPairFiles {
+  return { certFile: flags.clientCertFile || flags.certFile, keyFile: flags.clientKeyFile || flags.keyFile };
+}
+
+async function readMetrics(
+  url: string,
+  host: string,
+  id: bigint,
+  options: MemberRequestOptions,
+): Promise<MemberStatus> {
+  // etcd sends a plain page in many small pieces, which cost the agent more than unpacking does.
+  const request = {
+    method: "GET",
+    path: "/metrics",
+    headers: { Host: host, "Accept-Encoding": "gzip" },
+  } as const;
+  const { status, headers, bytes, body } = await requestMember(url, request, options);
+  const isPacked = headers["content-encoding"] === "gzip";
+  const page = isPacked ? gunzipSync(bytes, { maxOutputLength: METRICS_BYTES_MAX }).toString() : body;
+  const parsed = parseMemberMetrics(page, id);
+  if (parsed !== undefined) return parsed;
+  throw new EnvironmentError(
+    status === 200 ? "wrong_address" : "peer_answer",
+    `${url}/metrics (status ${status}) does not name member ${formatId(id)}`,
+  );
+}
+
+async function readMembers(url: string, id: bigint, options: MemberRequestOptions): Promise<ClusterMembers> {
+  const { clusterId, members } = await getMembers(url, options);
+  if (clusterId !== id) throw new EnvironmentError("peer_answer", `${url} belongs to another cluster`);
+  return { clusterId: formatId(clusterId), members: members.map(toReportedMember) };
+}
+
+async function servesClients(port: OwnPort, signal: AbortSignal): Promise<boolean> {
+  const request = { method: "GET", path: "/version" } as const;
+  const answer = await port.request(
+    (url, options) => requestMember(url, request, options),
+    VERSION_TIMEOUT_MS,
+    signal,
+  );
+  return answer.type === "answer";
+}
+
+function describeFailure({ error, certFile }: Extract<PortFailure, { type: "failed" }>): Problem {
+  if (certFile === undefined)
+    return {
+      problem: `the agent cannot read its member: ${error.problem}`,
+      advice: "check the member's log, and that no other program uses its ports",
+    };
+  const presented = certFile === "" ? "without a certificate" : `with the certificate ${certFile}`;
+  return {
+    problem: `the agent cannot read its member ${presented}: ${error.problem}`,
+    advice: "set ETCDCTL_CERT and ETCDCTL_KEY to a client certificate from the CA in --trusted-ca-file",
+  };
+}

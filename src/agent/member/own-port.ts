@@ -1,0 +1,123 @@
+/** Sends HTTP requests to one kind of port of this machine's member, and never to another machine. */
+import { networkInterfaces } from "node:os";
+import { codeOf, type EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
+import type { ListenUrl } from "#lib/flags/go-url.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import type { MemberRequestOptions } from "#wire/client/http-client.ts";
+import { ConnectionPool } from "#wire/client/http-request.ts";
+import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+
+/** A connection is kept for this long, because a TLS handshake costs more than the request. */
+const IDLE_MS = 30_000;
+/** No more of the machine's addresses are tried. */
+const ADDRESSES_MAX = 8;
+const WILDCARDS: ReadonlySet<string> = new Set(["", "0.0.0.0", "::"]);
+const NOT_LISTENING: ReadonlySet<string> = new Set(["ECONNREFUSED", "ENOENT"]);
+
+export type PortFailure =
+  | { readonly type: "closed" | "timeout" }
+  /** `certFile` is set if a TLS connection has failed, and empty if no certificate was presented. */
+  | {
+      readonly type: "failed";
+      readonly error: EnvironmentError | RefusedError;
+      readonly certFile: string | undefined;
+    };
+
+export type PortAnswer<T> = { readonly type: "answer"; readonly value: T } | PortFailure;
+
+interface Route {
+  readonly url: string;
+  /** Undefined without TLS. */
+  readonly keyPair: KeyPairFiles | undefined;
+  tls?: ClientTls;
+}
+
+export class OwnPort {
+  readonly #pool = new ConnectionPool(1, IDLE_MS);
+  /** The route that last worked comes first. */
+  #routes: readonly Route[];
+
+  /** @param keyPairs The client certificates to try, in order. Those without a file are skipped. */
+  constructor(
+    listenUrls: readonly ListenUrl[],
+    advertised: readonly string[],
+    keyPairs: readonly KeyPairFiles[],
+  ) {
+    const given = new Map(
+      keyPairs.filter(({ certFile }) => certFile !== "").map((pair) => [pair.certFile, pair]),
+    );
+    const pairs = given.size > 0 ? [...given.values()] : [{ certFile: "", keyFile: "" }];
+    const urls = listenUrls.flatMap((url) => toLocalUrls(url, advertised));
+    this.#routes = [
+      ...urls.filter((url) => !isSecure(url)).map((url) => ({ url, keyPair: undefined })),
+      ...urls.filter(isSecure).flatMap((url) => pairs.map((keyPair) => ({ url, keyPair }))),
+    ];
+  }
+
+  /**
+   * Tries one route after the other. The server's certificate need not name a local address, so it is not verified:
+   * `send` must send no password, and must throw an EnvironmentError unless the response has the member's IDs.
+   * @param timeoutMs For all routes together.
+   */
+  async request<T>(
+    send: (url: string, options: MemberRequestOptions) => Promise<T>,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<PortAnswer<T>> {
+    const deadline = performance.now() + timeoutMs;
+    let failure: PortFailure | undefined;
+    for (const route of this.#routes) {
+      const { url, keyPair } = route;
+      try {
+        if (keyPair !== undefined) route.tls ??= openTlsFiles({ ...keyPair, caFile: "" }, true);
+        // A timer can fire a millisecond early, which must not make a timeout look like a rejection.
+        const leftMs = Math.max(0, deadline - performance.now()) + 10;
+        const value = await send(url, {
+          tls: route.tls?.options,
+          pool: this.#pool,
+          timeoutMs: leftMs,
+          signal,
+        });
+        this.#routes = [route, ...this.#routes.filter((each) => each !== route)];
+        return { type: "answer", value };
+      } catch (error) {
+        if (!isExpected(error)) throw error;
+        if (signal.aborted || performance.now() >= deadline) return failure ?? { type: "timeout" };
+        if (error.code === "peer_unreachable" && NOT_LISTENING.has(codeOf(error.cause))) continue;
+        const hasAnswered = error.code === "peer_answer" || error.code === "wrong_address";
+        const certFile = hasAnswered ? undefined : keyPair?.certFile;
+        failure ??= { type: "failed", error, certFile };
+      }
+    }
+    return failure ?? { type: "closed" };
+  }
+}
+
+function isSecure(url: string): boolean {
+  return dialTarget(url)?.secure === true;
+}
+
+/** etcd compares a peer's source address with its certificate, so loopback is not enough for a wildcard with TLS. */
+function toLocalUrls(
+  { scheme, host, port, text }: ListenUrl,
+  advertised: readonly string[],
+): readonly string[] {
+  if (scheme.startsWith("unix") || !WILDCARDS.has(host)) return [text];
+  const local = scheme === "https" ? listLocalAddresses() : [];
+  const preferred = local.filter((address) => advertised.some((url) => dialTarget(url)?.host === address));
+  const hosts = [...new Set([...preferred, "127.0.0.1", ...local])].slice(0, ADDRESSES_MAX);
+  return hosts.map((each) => `${scheme}://${joinHostPort(each, port)}`);
+}
+
+function listLocalAddresses(): readonly string[] {
+  try {
+    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    return all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address);
+  } catch {
+    // A sandbox may deny the netlink socket.
+    return [];
+  }
+}

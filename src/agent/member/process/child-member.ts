@@ -1,0 +1,104 @@
+/** A running member, as its parent sees it. */
+
+import type { ChildProcess } from "node:child_process";
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
+import type { MemberStatus } from "#agent/rules/machine-status.ts";
+import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { hasCode } from "#lib/errors.ts";
+import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
+import { readMemberStatus } from "../member-status.ts";
+import { stopProcesses } from "./orphan.ts";
+import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
+
+/** Older output is dropped. */
+const LOG_CHARACTERS_MAX = 8192;
+/** After the exit, a process that the member has started may hold the log open. */
+const LOG_DRAIN_MS = 500;
+/** The time between SIGTERM and SIGKILL. A wrapper such as `docker run` can only pass on the first. */
+const GRACE_MS = 300;
+/** A killed member gets this long to let go of its files. */
+const RELEASE_MS = 3000;
+const POLL_MS = 50;
+
+export class ChildMember implements MemberProcess {
+  readonly exited: Promise<MemberExit>;
+  readonly #child: ChildProcess;
+  readonly #settings: AgentSettings;
+  readonly #onDescendants: () => void;
+  /** If the child is a script without `exec`, the real member is among these, and no signal reaches it by itself. */
+  #descendants: readonly ProcessIdentity[] = [];
+  #log = "";
+  #isStopping = false;
+
+  /** @param onDescendants Called when the child is found to have started other processes. */
+  constructor(child: ChildProcess, settings: AgentSettings, onDescendants: () => void) {
+    this.#child = child;
+    this.#settings = settings;
+    this.#onDescendants = onDescendants;
+    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+      this.#log = (this.#log + text).slice(-LOG_CHARACTERS_MAX);
+      process.stderr.write(text);
+    });
+    const ended = new Promise<MemberExit>((resolve) => {
+      const finish = (): void => resolve({ code: toExitCode(child), log: this.#log });
+      child.once("close", finish);
+      child.once("exit", () => setTimeout(finish, LOG_DRAIN_MS).unref());
+    });
+    this.exited = ended.then(async (exit) => {
+      if (this.#isStopping) await stopProcesses(this.#descendants);
+      return exit;
+    });
+  }
+
+  readStatus(): Promise<MemberStatus> {
+    this.#findDescendants();
+    return readMemberStatus(this.#settings, new AbortController().signal);
+  }
+
+  /** etcd and the node both hand over the leadership when they get SIGTERM, which needs no login. */
+  shutDown(): Promise<MemberExit> {
+    this.#findDescendants();
+    // A node takes a second signal as the order to exit at once.
+    if (!this.#isStopping) this.#child.kill("SIGTERM");
+    this.#isStopping = true;
+    return this.exited;
+  }
+
+  async kill(): Promise<void> {
+    await Promise.race([this.shutDown(), sleep(GRACE_MS)]);
+    this.#child.kill("SIGKILL");
+    for (const each of this.#descendants) signalProcess(each, "SIGKILL");
+    await this.exited;
+    await waitUntilUnused(this.#settings.member);
+  }
+
+  #findDescendants(): void {
+    const { pid, exitCode, signalCode } = this.#child;
+    if (pid === undefined || exitCode !== null || signalCode !== null) return;
+    const found = listDescendants(pid);
+    if (found.every((each) => this.#descendants.some((known) => known.pid === each.pid))) return;
+    this.#descendants = found;
+    this.#onDescendants();
+  }
+}
+
+/** etcd ends a clean shutdown by raising the signal again. */
+function toExitCode({ exitCode, signalCode }: ChildProcess): number {
+  if (signalCode === "SIGTERM" || signalCode === "SIGINT") return 0;
+  return signalCode === null ? (exitCode ?? 1) : 128 + constants.signals[signalCode];
+}
+
+async function waitUntilUnused({ dataDir, walDir }: MemberSettings): Promise<void> {
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    try {
+      return lockDataDir(dataDir, walDir || undefined).release();
+    } catch (error) {
+      // The member may have been stopped before it created its folder.
+      if (hasCode(error, "data_dir_lock")) return;
+      if (waitedMs >= RELEASE_MS) throw error;
+    }
+    await sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,80 @@
+/** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
+import type { ChildProcess } from "node:child_process";
+import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
+import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
+import { must } from "#lib/assert.ts";
+import { MSG } from "#lib/log/log-messages.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { agentFolder } from "../agent-folder.ts";
+import type { Launch } from "../etcd-command.ts";
+import type { JoinCommand } from "../read-join-command.ts";
+import { ChildMember } from "./child-member.ts";
+import { recordMember } from "./orphan.ts";
+import { spawnMember } from "./spawn-member.ts";
+import { tryEtcd } from "./try-etcd.ts";
+
+export class ChildProgram implements MemberProgram {
+  readonly #command: JoinCommand;
+  readonly #logger: Logger;
+  #child: ChildProcess | undefined;
+
+  constructor(command: JoinCommand, logger: Logger) {
+    this.#command = command;
+    this.#logger = logger;
+  }
+
+  tryStart(signal: AbortSignal): Promise<void> {
+    return tryEtcd(this.#command.etcd, signal);
+  }
+
+  start({ initial, keepsLog }: StartOptions): Promise<MemberProcess> {
+    const flags = initial && {
+      "initial-cluster-state": initial.type,
+      "initial-cluster": initial.cluster.text,
+      "initial-cluster-token": initial.cluster.token,
+      "initial-advertise-peer-urls": this.#command.settings.member.advertisePeerUrls.join(","),
+    };
+    return this.startWith(flags, keepsLog);
+  }
+
+  /** @param flags etcd's settings for a first start, by flag name. Undefined for a start with data. */
+  async startWith(
+    flags: Readonly<Record<string, string>> | undefined,
+    keepsLog = false,
+  ): Promise<MemberProcess> {
+    const { etcd, settings, hasJoinUrl } = this.#command;
+    const { dataDir } = settings.member;
+    const folder = agentFolder(dataDir);
+    // The machine may have been a proxy since it last used this data, and etcd rejects a directory with both folders.
+    if (hasJoinUrl) forgetProxy(dataDir);
+    if (flags === undefined) {
+      this.#logger.info(MSG.etcdRestarting, { "data-dir": dataDir });
+    } else {
+      const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
+      this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
+    }
+    const launch = flags === undefined ? etcd.forRestart(folder) : etcd.withSettings(flags, folder);
+    // Standard input is not passed on, because it may hold the secret.
+    const child = await spawnMember(adaptToSystemd(launch), [
+      "ignore",
+      "inherit",
+      keepsLog ? "pipe" : "inherit",
+    ]);
+    this.#child = child;
+    const pid = must(child.pid, () => "a spawned process has no ID");
+    const record = (): void => recordMember(folder, pid, this.#logger);
+    record();
+    return new ChildMember(child, settings, record);
+  }
+
+  /** @returns false if no member runs. */
+  forward(signal: NodeJS.Signals): boolean {
+    return this.#child?.kill(signal) ?? false;
+  }
+}
+
+/** The member tells systemd itself when it is ready. The agent stays the main process, and pings the watchdog. */
+function adaptToSystemd({ argv, environment }: Launch): Launch {
+  const changes = { MAINPID: String(process.pid), WATCHDOG_USEC: undefined, WATCHDOG_PID: undefined };
+  return { argv, environment: environment["NOTIFY_SOCKET"] ? { ...environment, ...changes } : environment };
+}

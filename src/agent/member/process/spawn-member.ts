@@ -1,0 +1,46 @@
+/** Starts etcd or `quorate node` as a child that does not outlive this process. */
+import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { findProgram, requireProgram } from "#lib/files/find-program.ts";
+import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import type { Launch } from "../etcd-command.ts";
+
+const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.js" : "src/main.ts");
+/** What `bin/quorate` runs for a node. */
+const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
+
+/** @throws EnvironmentError program_missing */
+export async function spawnMember({ argv, environment }: Launch, stdio: StdioOptions): Promise<ChildProcess> {
+  const [name = "", ...args] = argv;
+  const [program = "", ...words] = [...findSetpriv(), ...resolveProgram(name), ...args];
+  try {
+    const child = spawn(program, words, { env: environment, stdio });
+    await once(child, "spawn");
+    const kill = (): void => void child.kill("SIGKILL");
+    process.once("exit", kill);
+    child.once("exit", () => process.off("exit", kill));
+    return child;
+  } catch (cause) {
+    throw new EnvironmentError("program_missing", `cannot run ${name}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/**
+ * Returns the words that run a program. `quorate` always means this installation, which need not be on the PATH.
+ * @throws EnvironmentError program_missing
+ */
+export function resolveProgram(name: string): readonly string[] {
+  return name === "quorate" ? QUORATE : [requireProgram(name, "give its full path after --")];
+}
+
+/** Returns the words that make Linux kill a program when its parent dies, or none if that is not possible here. */
+function findSetpriv(): readonly string[] {
+  const setpriv = findProgram("setpriv");
+  if (setpriv === undefined) return [];
+  const flags = ["--pdeathsig", "KILL", "--"];
+  // BusyBox's setpriv lacks the flag, and a sandbox may deny its system calls.
+  const { status } = spawnSync(setpriv, [...flags, setpriv, "--version"], { stdio: "ignore" });
+  return status === 0 ? [setpriv, ...flags] : [];
+}

@@ -1,0 +1,75 @@
+/** Lets etcd check its own flags, certificates and ports, before a machine changes the cluster for it. */
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { memberValue } from "#client/registration/initial-cluster.ts";
+import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { agentFolder } from "../agent-folder.ts";
+import type { EtcdCommand } from "../etcd-command.ts";
+import { spawnMember } from "./spawn-member.ts";
+
+/** A program that has neither failed nor asked by then passes. */
+const TRIAL_MS = 30_000;
+const OUTPUT_CHARACTERS_MAX = 65_536;
+const LINE_CHARACTERS_MAX = 600;
+/** etcd got far enough, but runs in another network, such as a container's. */
+const HAS_ASKED = /cannot fetch cluster info/;
+
+/**
+ * Starts etcd in an empty folder, as a new member whose only peer is this process. etcd asks that peer for the members
+ * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
+ * @throws RefusedError flags, EnvironmentError, or the signal's reason.
+ */
+export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<void> {
+  const { name, advertisePeerUrls, dataDir, walDir } = etcd.config;
+  const folder = join(agentFolder(dataDir), "trial");
+  makeDataFolder(folder);
+  const peer = createServer();
+  try {
+    await once(peer.listen(0, "127.0.0.1"), "listening");
+    const peerUrl = `http://127.0.0.1:${(peer.address() as AddressInfo).port}`;
+    const settings = {
+      "data-dir": join(folder, "data"),
+      ...(walDir !== "" && { "wal-dir": join(folder, "wal") }),
+      "initial-advertise-peer-urls": advertisePeerUrls.join(","),
+      "initial-cluster": `${memberValue(name, advertisePeerUrls)},${name}-trial=${peerUrl}`,
+      "initial-cluster-state": "existing",
+    };
+    const { argv, environment } = etcd.withSettings(settings, folder);
+    const launch = { argv, environment: { ...environment, NOTIFY_SOCKET: undefined } };
+    const child = await spawnMember(launch, ["ignore", "pipe", "pipe"]);
+    let output = "";
+    for (const stream of [child.stdout, child.stderr])
+      stream?.on(
+        "data",
+        (chunk: Buffer) => (output += output.length < OUTPUT_CHARACTERS_MAX ? chunk.toString() : ""),
+      );
+    peer.on("connection", (socket) => socket.destroy());
+    const closed = once(child, "close");
+    const asked = once(peer, "connection", { signal }).catch(() => undefined);
+    await Promise.race([closed, asked, sleep(TRIAL_MS, undefined, { ref: false })]);
+    child.kill("SIGKILL");
+    await closed;
+    signal.throwIfAborted();
+    if (child.killed || child.exitCode === 0 || HAS_ASKED.test(output)) return;
+    throw new RefusedError(
+      "flags",
+      `${argv[0]} does not start with these settings, so the cluster was not changed: ${reasonIn(output)}`,
+    );
+  } finally {
+    peer.close();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** etcd prints its usage after a bad flag, and a stack trace after a panic. Otherwise its last line has the reason. */
+function reasonIn(output: string): string {
+  const lines = output.trim().split("\n");
+  const line = lines.find((each) => /^(?:flag |invalid |panic: )/.test(each)) ?? lines.at(-1) ?? "";
+  const reason = /"error":"((?:[^"\\]|\\.)+)"/.exec(line)?.[1] ?? line;
+  return printable(reason.slice(0, LINE_CHARACTERS_MAX)) || "it printed nothing; see its --log-outputs";
+}

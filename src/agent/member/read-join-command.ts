@@ -1,0 +1,92 @@
+/** Combines the flags of `quorate join` with the settings of the command that it wraps. */
+import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { UsageError } from "#lib/errors.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { flagsOf } from "#lib/flags/flags.ts";
+import { type Environment, type ParsedFlags, valuesOf } from "#lib/flags/parse.ts";
+import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
+import type { Credentials } from "./cluster-access.ts";
+import type { EtcdCommand } from "./etcd-command.ts";
+import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";
+
+export interface JoinCommand {
+  readonly etcd: EtcdCommand;
+  readonly settings: AgentSettings;
+  /** False with an open token or SRV records, which only serve to bootstrap. */
+  readonly hasJoinUrl: boolean;
+  /** For such a bootstrap, and for the proxy. */
+  readonly config: NodeConfig;
+  /** Whether the machine becomes a proxy if the cluster is full. */
+  readonly fallsBackToProxy: boolean;
+}
+
+/** Neither reads nor checks the secret, because a member with data starts even if that is wrong. @throws UsageError */
+export function readJoinCommand(
+  flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given">,
+  etcd: EtcdCommand,
+  environment: Environment,
+): JoinCommand {
+  const inherited = Object.entries(flagsOf(JOIN_FLAGS)).filter(
+    ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
+  );
+  const values: JoinValues = { ...flags.values, ...valuesOf(Object.fromEntries(inherited), etcd.agentFlags) };
+  const tls = discoveryTls(values);
+  const config: NodeConfig = {
+    ...etcd.config,
+    ...((tls.caFile || tls.certFile) && { discoveryTls: tls }),
+    ...(flags.given.has("name-server") && { nameServers: values.nameServer }),
+    logFormat: values.logFormat,
+  };
+  const { discovery: url } = config;
+  const { secretFile } = values;
+  const secret = etcd.secret ?? ((secretFile === "" && environment[SECRET_VARIABLE]) || undefined);
+  const hasPort = flags.given.has("agent-port") || etcd.agentFlags.has("agent-port");
+  const settings: AgentSettings = {
+    member: toMemberSettings(config),
+    credentials: toCredentials(values),
+    policy: {
+      joinOnly: values.joinOnly,
+      rejoin: values.rejoin,
+      isSpare: values.discoveryFallback === "wait",
+      isProxy: config.proxy !== "off",
+      replaceAfterMs: values.replaceAfter,
+      takesBackups: values.backupTo !== "",
+    },
+    agentPort: hasPort ? values.agentPort : undefined,
+    backup: { to: values.backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
+    token: { url, secret, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
+    nameServers: config.nameServers,
+  };
+  // A secret beside an open token means a damaged URL, which must not found a cluster on the service's word.
+  const hasJoinUrl = url !== "" && (secret !== undefined || secretFile !== "" || looksLikeJoinUrl(url));
+  if (!hasJoinUrl) rejectSignedOnly(settings);
+  if (url === "" && config.discoverySrv === "" && config.discoveryV3 === undefined)
+    throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
+  const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
+  return { etcd, settings, hasJoinUrl, config, fallsBackToProxy };
+}
+
+/** Drops the other flags, among which is the join URL. */
+function toCredentials(values: JoinValues): Credentials {
+  const { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify } = values;
+  return { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify };
+}
+
+/** Only a signed report says which cluster to join, and the keys for backups and for the port come from the secret. */
+function rejectSignedOnly({ policy, agentPort }: AgentSettings): void {
+  const uses = {
+    "--join-only": policy.joinOnly,
+    "--rejoin": policy.rejoin,
+    "--discovery-fallback wait": policy.isSpare,
+    "--backup-to": policy.takesBackups,
+    "--agent-port": agentPort !== undefined,
+  };
+  for (const [flag, isUsed] of Object.entries(uses)) {
+    if (isUsed)
+      throw new UsageError(`${flag} needs a join URL`, {
+        advice: "get one for a running cluster with `quorate adopt`",
+      });
+  }
+}

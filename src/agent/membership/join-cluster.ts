@@ -1,0 +1,108 @@
+/** Gets this machine added to a running cluster, in a vacancy or in the place of a dead member. */
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { Clock, Machine } from "../ports/machine.ts";
+import type { MemberNetwork, OpenCluster } from "../ports/network.ts";
+import type { Newcomer } from "../rules/decide-join.ts";
+import { existingCluster } from "../rules/existing-cluster.ts";
+import type { JoinTarget } from "../rules/next-step.ts";
+import type { Admission } from "../rules/survey.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { closing } from "../support/closing.ts";
+import type { JoinLogger } from "../support/wait-log.ts";
+import { type Entry, Replacement } from "./replacement.ts";
+
+/** `new` and `existing` are values of `--initial-cluster-state`. */
+export type Start =
+  | { readonly type: "new" | "existing"; readonly cluster: InitialCluster }
+  | { readonly type: "full"; readonly reason: string; readonly cluster: InitialCluster };
+
+/** The member starts after `limitMs`, even if a peer has not applied its addition. */
+const AGREEMENT = { pauseMs: 200, limitMs: 10_000 };
+/** Before a member change, the service gets this long to confirm the size. */
+const CONFIRM_MS = 3000;
+export const AS_PROXY = "--proxy is set, so this machine forwards requests to the reported members";
+const IF_FULL =
+  "to wait for a place, set --discovery-fallback wait; to add a member, give it its own name and address and run `quorate token resize` (see `quorate docs cluster/replace resize-the-cluster`)";
+
+/** A newer report has another size. */
+class Resized extends Error {}
+
+/**
+ * Waits without a time limit. @param getTarget Returns the newest knowledge of one and the same cluster.
+ * @throws RefusedError, or the signal's reason.
+ */
+export async function joinCluster(
+  context: AgentContext,
+  getTarget: () => JoinTarget,
+  logger: JoinLogger,
+  signal: AbortSignal,
+): Promise<Start> {
+  const { machine, token, askAgent } = context;
+  if (machine.policy.isProxy) {
+    const members = getTarget().members.map((each) => ({ ...each, id: BigInt(`0x${each.id}`) }));
+    return { type: "full", reason: AS_PROXY, cluster: existingCluster(members, token.name) };
+  }
+  const network = machine.openMembers(askAgent, signal);
+  const clock = machine.clock(signal);
+  await machine.member.tryStart(signal);
+
+  const enter = async (): Promise<Entry> => {
+    const { size } = getTarget();
+    const sleep = async (ms: number): Promise<void> => {
+      await clock.sleep(ms);
+      if (getTarget().size !== size) throw new Resized();
+    };
+    const readSize = async (): Promise<number> => {
+      await Promise.race([token.refresh(0), clock.sleep(CONFIRM_MS)]);
+      return getTarget().size;
+    };
+    const cluster = openTarget(network, getTarget);
+    const replacement = new Replacement(cluster, { now: clock.now, sleep }, logger);
+    try {
+      return await closing(cluster, signal, () => replacement.enter(toNewcomer(machine, size), readSize));
+    } catch (error) {
+      if (error instanceof Resized) return enter();
+      throw error;
+    }
+  };
+  const entry = await enter();
+  if (entry.type === "full")
+    return {
+      type: "full",
+      reason: `${entry.reason}; ${IF_FULL}`,
+      cluster: existingCluster(entry.members, token.name),
+    };
+  await awaitAgreement(network, entry, clock);
+  const self = { id: entry.memberId, name: machine.contact.name };
+  return { type: "existing", cluster: existingCluster(entry.members, token.name, self) };
+}
+
+export function openTarget(network: MemberNetwork, getTarget: () => JoinTarget): OpenCluster {
+  const listUrls = (): readonly string[] => [
+    ...new Set(getTarget().members.flatMap(({ peerUrls }) => peerUrls)),
+  ];
+  const id = BigInt(`0x${getTarget().clusterId}`);
+  return network.openCluster({ id, peerUrls: listUrls(), listed: () => Promise.resolve(listUrls()) });
+}
+
+export function toNewcomer({ contact, policy }: Machine, size: number): Newcomer {
+  const { name, peerUrls } = contact;
+  return { name, peerUrls, size, replaceAfterMs: policy.replaceAfterMs, isSpare: policy.isSpare };
+}
+
+/** A starting member fetches the list from any one peer, and exits if that peer lags. */
+async function awaitAgreement(
+  network: MemberNetwork,
+  { memberId, members }: Admission,
+  clock: Clock,
+): Promise<void> {
+  const urls = members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+  for (
+    const untilMs = clock.now() + AGREEMENT.limitMs;
+    clock.now() < untilMs;
+    await clock.sleep(AGREEMENT.pauseMs)
+  ) {
+    const views = await network.views(urls);
+    if (views.every((view) => view.members.some(({ id }) => id === memberId))) return;
+  }
+}

@@ -1,0 +1,23 @@
+/** Implements MemberNetwork with real connections. */
+import { setMaxListeners } from "node:events";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { clusterAccess } from "../member/cluster-access.ts";
+import { PeerProbe } from "../member/peer-probe.ts";
+import type { AskAgent, MemberNetwork } from "../ports/network.ts";
+import { EtcdCluster } from "./etcd-cluster.ts";
+
+/** Sends nothing yet. @throws UsageError or EnvironmentError for unusable credentials. */
+export function openMemberNetwork(
+  settings: AgentSettings,
+  askAgent: AskAgent,
+  signal: AbortSignal,
+): MemberNetwork {
+  setMaxListeners(0, signal);
+  const access = clusterAccess(settings.member, settings.credentials);
+  const probe = new PeerProbe(access, signal, askAgent);
+  return {
+    views: (urls) => probe.views(urls),
+    isServing: (member) => probe.isServing(member),
+    openCluster: (location) => new EtcdCluster(location, access, probe),
+  };
+}

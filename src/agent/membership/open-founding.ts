@@ -1,0 +1,42 @@
+/** Connects `Founding` to a machine. */
+import { checkMemberName } from "#client/registration/check-member-name.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { untilAborted } from "../support/until-aborted.ts";
+import type { JoinLogger } from "../support/wait-log.ts";
+import { Founding, type FoundingPorts } from "./founding.ts";
+
+/** @throws RefusedError or EnvironmentError for unusable settings. */
+export function openFounding(
+  { machine, token, askAgent }: AgentContext,
+  logger: JoinLogger,
+  signal: AbortSignal,
+): Founding {
+  const { contact, policy, disk } = machine;
+  checkMemberName(contact.name);
+  // A slow service must not delay a freeze or a stop.
+  const abortable: FoundingPorts["token"] = {
+    key: token.key,
+    get report() {
+      return token.report;
+    },
+    get retryAfterMs() {
+      return token.retryAfterMs;
+    },
+    read: () => untilAborted(token.read(), signal),
+    post(message) {
+      signal.throwIfAborted();
+      return untilAborted(token.post(message), signal);
+    },
+    checkClock: () => token.checkClock(),
+  };
+  return new Founding(
+    { ...contact, joinOnly: policy.joinOnly || policy.isProxy },
+    {
+      token: abortable,
+      probe: machine.openMembers(askAgent, signal),
+      mark: disk.mark,
+      clock: machine.clock(signal),
+      logger,
+    },
+  );
+}

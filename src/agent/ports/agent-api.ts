@@ -1,0 +1,36 @@
+/** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Greeting } from "../rules/agent-state.ts";
+import type { Attempt } from "../rules/attempt.ts";
+import type { MachineStatus } from "../rules/machine-status.ts";
+import type { ConnectionFailure } from "../rules/machine-survey.ts";
+import type { BackupOrigin, RecoveryOrder } from "../rules/recovery-request.ts";
+
+/** A client throws NoAnswerError, or the agent's own RefusedError or EnvironmentError. Every call is safe to repeat. */
+export interface AgentApi {
+  /** Answers within about a second. It is the only call that needs no signature. */
+  status(): Promise<MachineStatus>;
+  /** Also reads all data on the disk and lists the backups, which can take minutes. */
+  inspect(query: InspectionQuery): Promise<MachineStatus>;
+  greet(greeting: Greeting): Promise<Greeting>;
+  /** Records the attempt durably, and resolves once the member has stopped. */
+  freeze(attempt: Attempt): Promise<void>;
+  /** Records the attempt durably, and drives it in the background. */
+  recover(order: RecoveryOrder): Promise<void>;
+}
+
+export interface InspectionQuery {
+  readonly origin?: BackupOrigin | undefined;
+  /** Repeats the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
+  readonly reusesListing: boolean;
+}
+
+/** No agent of this token has answered. The call may still have taken effect. */
+export class NoAnswerError extends EnvironmentError {
+  readonly failure: ConnectionFailure;
+
+  constructor(address: string, failure: ConnectionFailure, options?: ErrorOptions) {
+    super("agent_unreachable", `cannot reach the agent at ${address}: ${failure.text}`, options);
+    this.failure = failure;
+  }
+}

@@ -1,0 +1,44 @@
+/** Everything outside the agent's own logic. agent.ts connects it to a real machine, and the simulator to a simulated one. */
+import type { Logger } from "#lib/log/logger.ts";
+import type { Contact } from "../rules/contact.ts";
+import type { Disk } from "./disk.ts";
+import type { MemberProgram } from "./member-program.ts";
+import type { AgentNetwork, AskAgent, MemberNetwork } from "./network.ts";
+
+export interface Machine {
+  /** Its `agentPort` may change, if the port could only be opened later. */
+  readonly contact: Contact;
+  readonly policy: JoinPolicy;
+  /** 16 random hex digits, which are new for each process. */
+  readonly instance: string;
+  /** quorate's version. */
+  readonly version: string;
+  readonly logger: Logger;
+  readonly disk: Disk;
+  readonly member: MemberProgram;
+  readonly agents: AgentNetwork;
+  /** @throws UsageError or EnvironmentError for unusable credentials. */
+  openMembers(askAgent: AskAgent, signal: AbortSignal): MemberNetwork;
+  clock(signal: AbortSignal): Clock;
+}
+
+/** The flags of `quorate join` that decisions depend on. */
+export interface JoinPolicy {
+  readonly joinOnly: boolean;
+  readonly rejoin: boolean;
+  /** `--discovery-fallback wait` */
+  readonly isSpare: boolean;
+  /** etcd's `--proxy` */
+  readonly isProxy: boolean;
+  readonly replaceAfterMs: number;
+  readonly takesBackups: boolean;
+}
+
+export interface Clock {
+  /** Monotonic milliseconds. */
+  readonly now: () => number;
+  /** The time of day, in milliseconds since 1970. It may be wrong. */
+  readonly date: () => number;
+  /** Rejects with the signal's reason. */
+  readonly sleep: (ms: number) => Promise<void>;
+}

@@ -1,0 +1,70 @@
+/** Builds the supervisor's ports from an agent's settings. */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { tokenIn } from "#client/http/token-url.ts";
+import { checkMemberName } from "#client/registration/check-member-name.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { VERSION } from "#lib/version.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { AgentPort } from "./api/agent-port.ts";
+import { MachineDisk } from "./jobs/machine-disk.ts";
+import { agentFolder } from "./member/agent-folder.ts";
+import type { AgentSettings } from "./member/agent-settings.ts";
+import { openMemberNetwork } from "./membership/member-network.ts";
+import type { Machine } from "./ports/machine.ts";
+import type { MemberProgram } from "./ports/member-program.ts";
+import { clockUntil } from "./support/clock-until.ts";
+import { openToken, readTokenKey } from "./token/open-token.ts";
+import { reportMemory } from "./token/report-memory.ts";
+import { TokenReader } from "./token/token-reader.ts";
+
+/** A new machine rejects a damaged join URL before it writes anything. A machine with data starts even with one. */
+export function checkFirstStart({ member, token }: AgentSettings, signal: AbortSignal): void {
+  if (existsSync(dataPaths(member).member) || existsSync(agentFolder(member.dataDir))) return;
+  checkMemberName(member.name);
+  openToken(token, signal);
+}
+
+/** The port is not open yet. */
+export function createMachine(
+  settings: AgentSettings,
+  member: MemberProgram,
+  logger: Logger,
+): { machine: Machine; port: AgentPort } {
+  const { name, advertisePeerUrls: peerUrls, dataDir, walDir, quotaBytes } = settings.member;
+  const openKey = (): TokenKey => readTokenKey(settings.token);
+  const token = tokenIn(settings.token.url);
+  const backupTo = settings.backup.to;
+  const port = new AgentPort({ settings, openKey, logger });
+  const machine: Machine = {
+    get contact() {
+      return { name, peerUrls, agentPort: port.port };
+    },
+    policy: settings.policy,
+    instance: randomBytes(8).toString("hex"),
+    version: VERSION,
+    logger,
+    disk: new MachineDisk({ dataDir, walDir, quotaBytes, peerUrls, token, backupTo, openKey, logger }),
+    member,
+    agents: port.network,
+    openMembers: (askAgent, signal) => openMemberNetwork(settings, askAgent, signal),
+    clock: (signal) => ({ ...clockUntil(signal), date: Date.now }),
+  };
+  return { machine, port };
+}
+
+export function createTokenReader(
+  { token, member }: AgentSettings,
+  signal: AbortSignal,
+  options?: { isReadOnly: boolean },
+): TokenReader {
+  const name = tokenIn(token.url);
+  const memory = reportMemory(name, agentFolder(member.dataDir), options);
+  return new TokenReader(
+    name,
+    () => openToken(token, signal),
+    memory,
+    () => performance.now(),
+  );
+}

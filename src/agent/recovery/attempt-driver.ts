@@ -1,0 +1,278 @@
+/** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
+import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
+import { hasCode, isExpected, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { AgentApi } from "../ports/agent-api.ts";
+import type { AgentNetwork } from "../ports/network.ts";
+import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
+import type { Attempt, AttemptStep } from "../rules/attempt.ts";
+import { confirmPlan, createLineage } from "../rules/confirm-plan.ts";
+import { listAgentAddresses, toContact } from "../rules/contact.ts";
+import { GENERATION_REVISIONS } from "../rules/lineage.ts";
+import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
+import { formatCommand, type RecoveryOrder } from "../rules/recovery-request.ts";
+import type { LocalMachine } from "../state/local-machine.ts";
+import { withScope } from "../support/with-scope.ts";
+import { findMachines } from "./find-machines.ts";
+
+/** Stands for this machine in a survey, so that a recovery works although its own port or certificate does not. */
+const SELF = "self";
+const RETRY_MS = 1000;
+/** An agent that is called calls back within `limitMs`, and normally at once. */
+const CALL_BACK = { pauseMs: 100, limitMs: 12_000 };
+const AGAIN = "run the command again";
+const WITHOUT_SERVICE =
+  "if the plan shows a machine that is not yours, somebody has the secret, so name your machines with --machine";
+
+export class AttemptDriver {
+  readonly attempt: Attempt;
+  /** The chosen member stops last. If it is a leader, no other log can then be ahead of its own. */
+  sparesOwnMember = true;
+  /** Ends the work once the attempt is no longer recorded. */
+  cancel: () => void = () => undefined;
+  readonly #local: LocalMachine;
+  readonly #order: RecoveryOrder;
+  readonly #cluster: FoundedCluster;
+  readonly #network: AgentNetwork;
+
+  /** @param self This machine's own agent. */
+  constructor(local: LocalMachine, self: AgentApi, order: RecoveryOrder) {
+    const { contact, agents } = local.machine;
+    const { id, generation, replaces, request } = order;
+    this.#local = local;
+    this.#order = order;
+    this.#cluster = foundCluster(new Map([[contact.name, contact.peerUrls]]), id);
+    this.#network = {
+      connect: (address, signal) => (address === SELF ? self : agents.connect(address, signal)),
+      probePeer: (url, signal) => agents.probePeer(url, signal),
+    };
+    const clusterId = formatId(this.#cluster.id);
+    this.attempt = {
+      id,
+      generation,
+      clusterId,
+      chosen: toContact(contact),
+      replaces,
+      command: formatCommand(request),
+    };
+  }
+
+  /** @throws RefusedError, or the disk's errors. Nothing has changed then. */
+  record(): void {
+    const { machine, store } = this.#local;
+    if (this.#order.source.instance !== machine.instance)
+      throw new RefusedError(
+        "not_recovered",
+        `${machine.contact.name} has restarted since the plan was made`,
+        { advice: AGAIN },
+      );
+    store.update((state) => recordAttempt(state, { ...this.attempt, isOwn: true }));
+    this.#local.driving = { id: this.attempt.id, step: "check" };
+  }
+
+  /** Ends with a durable commit or abort, unless the agent stops first. Never rejects. */
+  async run(stopping: AbortSignal): Promise<void> {
+    const { logger, contact } = this.#local.machine;
+    try {
+      await withScope(stopping, (signal, cancel) => {
+        this.cancel = cancel;
+        return this.#drive(signal);
+      });
+    } catch (error) {
+      if (!isExpected(error) && this.isOpen && !stopping.aborted) logBug(logger, "recover", error);
+      await this.#abort(
+        stopping.aborted ? { problem: `${contact.name} was stopped`, advice: AGAIN } : toProblem(error),
+        stopping,
+      );
+    } finally {
+      if (this.#local.driving?.id === this.attempt.id) this.#local.driving = undefined;
+    }
+  }
+
+  get isOpen(): boolean {
+    return this.#local.store.current.attempts.some(({ id }) => id === this.attempt.id);
+  }
+
+  async #drive(signal: AbortSignal): Promise<void> {
+    const { machine, store } = this.#local;
+    const { disk, member, logger } = machine;
+    const { id, generation, clusterId } = this.attempt;
+    const { source } = this.#order;
+
+    this.#begin("check");
+    disk.discard();
+    const before = await this.#findMachines(signal);
+    await this.#awaitCalls(before, signal);
+    // Only an answer that this machine does not get can have raised the operator's generation.
+    if (confirmPlan(this.#order, before).generation < generation)
+      throw new RefusedError("not_recovered", "the plan rests on an answer that no machine repeats", {
+        advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
+      });
+    if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
+
+    this.#begin("freeze");
+    const frozen = await this.#freeze(before, signal);
+    const plan = confirmPlan(this.#order, frozen);
+    await member.tryStart(signal);
+
+    if (plan.backsUp) {
+      this.#begin("back-up");
+      await withAdvice(
+        disk.backUpStopped(plan.source.machine.data?.generation ?? 1, signal),
+        "cannot back up the present state",
+        "repair that, or add --skip-backup, since every machine keeps its present data anyway",
+      );
+    }
+
+    this.#begin("build");
+    const from =
+      source.backup === undefined
+        ? ({ type: "data", folder: source.folder } as const)
+        : ({ type: "backup" } as const);
+    const leftIds = await withAdvice(
+      disk.build(
+        { source: from, cluster: this.#cluster, revision: generation * GENERATION_REVISIONS },
+        signal,
+      ),
+      "cannot build the new cluster",
+      "repair that, or choose other data with `quorate recover --from` or `quorate restore --time`",
+    );
+    const members = this.#cluster.members.map((each) => ({
+      ...each,
+      id: formatId(each.id),
+      agentPort: machine.contact.agentPort,
+    }));
+    const lineage = createLineage(
+      plan,
+      frozen,
+      { clusterId, generation, members, leftIds },
+      this.#order.replaces,
+    );
+    signal.throwIfAborted();
+    store.update((state) => commitAttempt(state, id, lineage));
+    logger.info("committed the recovery", { "cluster-id": clusterId, generation });
+  }
+
+  #findMachines(signal: AbortSignal): Promise<MachineSurvey> {
+    const { machines, request } = this.#order;
+    return findMachines({
+      network: this.#network,
+      addresses: [SELF],
+      contacts: [...machines, ...(request.report?.members ?? [])],
+      query: { origin: request.origin, reusesListing: true },
+      date: this.#local.machine.clock(signal).date,
+      signal,
+    });
+  }
+
+  /**
+   * Anybody with the secret can announce an address, and pose there as a silent member. So a machine counts only if this
+   * machine's own disk lists it, or if it has a route to this agent's port.
+   */
+  async #awaitCalls({ machines }: MachineSurvey, signal: AbortSignal): Promise<void> {
+    const { machine, addresses, data } = this.#local;
+    const clock = machine.clock(signal);
+    const listed = [machine.contact, ...(data?.members ?? []).map((member) => addresses.withPort(member))];
+    for (const untilMs = clock.now() + CALL_BACK.limitMs; ; await clock.sleep(CALL_BACK.pauseMs)) {
+      const known = [SELF, ...[...listed, ...addresses.listCallers(clock.now())].flatMap(listAgentAddresses)];
+      const stranger = machines.find(({ address }) => !known.includes(address));
+      if (stranger === undefined) return;
+      if (clock.now() >= untilMs)
+        throw new RefusedError(
+          "not_recovered",
+          `${stranger.name} at ${stranger.address} answers, but has not called ${machine.contact.name} back`,
+          { advice: `let the machines reach each other's agent port, and ${AGAIN}; ${WITHOUT_SERVICE}` },
+        );
+    }
+  }
+
+  async #fetchBackup(name: string, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#local.machine.disk.fetchBackup(name, this.#order.request.origin, signal);
+    } catch (cause) {
+      if (!hasCode(cause, "backup_damaged")) throw cause;
+      this.#local.markBackupDamaged(name);
+      throw new RefusedError("backup_damaged", toProblem(cause).problem, {
+        advice: `${AGAIN}, and it leaves that backup out`,
+        cause,
+      });
+    }
+  }
+
+  /** @returns the machines' answers once none of their logs can grow any more. */
+  async #freeze(before: MachineSurvey, signal: AbortSignal): Promise<MachineSurvey> {
+    const isSelf = ({ instance }: AnsweringMachine): boolean => instance === this.#local.machine.instance;
+    const call = <T>(machine: AnsweringMachine, send: (agent: AgentApi) => Promise<T>): Promise<T> =>
+      withAdvice(
+        send(this.#network.connect(isSelf(machine) ? SELF : machine.address, signal)),
+        `cannot freeze ${machine.name}`,
+        `${AGAIN}; if that machine keeps failing, stop \`quorate join\` there first`,
+      );
+    const freeze = (machine: AnsweringMachine): Promise<void> =>
+      call(machine, (agent) => agent.freeze(this.attempt));
+    await Promise.all(before.machines.filter((machine) => !isSelf(machine)).map(freeze));
+    this.sparesOwnMember = false;
+    await Promise.all(before.machines.filter(isSelf).map(freeze));
+
+    const askAgain = async (machine: AnsweringMachine): Promise<AnsweringMachine> => {
+      const status = await call(machine, (agent) =>
+        agent.inspect({ origin: this.#order.request.origin, reusesListing: true }),
+      );
+      if (!status.attempts.some(({ id }) => id === this.attempt.id))
+        throw new RefusedError("not_recovered", `${machine.name} is no longer frozen for this recovery`, {
+          advice: AGAIN,
+        });
+      return { ...status, address: machine.address, clockAheadMs: machine.clockAheadMs };
+    };
+    // The fetched backup has used some of the space that was checked before.
+    const machines = (await Promise.all(before.machines.map(askAgain))).map((each) => ({
+      ...each,
+      freeBytes: Number.MAX_SAFE_INTEGER,
+    }));
+    return { ...before, machines };
+  }
+
+  /** The abort must be durable before anybody hears of it, because a commit that has failed may still have reached the disk. */
+  async #abort(why: Problem, stopping: AbortSignal): Promise<void> {
+    const { machine, store } = this.#local;
+    const tryTo = (action: string, work: () => void): boolean => {
+      try {
+        work();
+        return true;
+      } catch (error) {
+        machine.logger.warn(`cannot ${action}`, { error });
+        return false;
+      }
+    };
+    for (;;) {
+      const isAborted = tryTo("record that the recovery has ended", () =>
+        store.update((state) => abortAttempt(state, this.attempt.id, why)),
+      );
+      // On a full disk, this makes room for the next try.
+      tryTo("remove the data that the recovery has staged", () => machine.disk.discard());
+      if (isAborted || stopping.aborted) break;
+      await machine
+        .clock(stopping)
+        .sleep(RETRY_MS)
+        .catch(() => undefined);
+    }
+    const { problem } = store.current.aborted.find(({ id }) => id === this.attempt.id) ?? why;
+    machine.logger.warn("aborted the recovery, and kept this machine's data", { reason: problem });
+  }
+
+  #begin(step: AttemptStep): void {
+    if (!this.isOpen) throw new RefusedError("attempt_superseded", "the attempt has ended");
+    this.#local.driving = { id: this.attempt.id, step };
+    this.#local.machine.logger.info("recovering the cluster", { command: this.attempt.command, step });
+  }
+}
+
+async function withAdvice<T>(work: Promise<T>, action: string, advice: string): Promise<T> {
+  try {
+    return await work;
+  } catch (cause) {
+    if (!isExpected(cause) || cause.code === "attempt_superseded") throw cause;
+    throw new RefusedError("not_recovered", `${action}: ${cause.problem}`, { advice, cause });
+  }
+}

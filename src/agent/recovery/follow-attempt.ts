@@ -1,0 +1,163 @@
+/** The operator's command only watches an attempt and the growth of the new cluster, so it can be interrupted at any point. */
+import { EnvironmentError, isExpected, RefusedError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import type { Clock } from "../ports/machine.ts";
+import type { AgentNetwork } from "../ports/network.ts";
+import type { Attempt, AttemptStep } from "../rules/attempt.ts";
+import { sharesUrl } from "../rules/decide-join.ts";
+import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import type { AnsweringMachine } from "../rules/machine-survey.ts";
+import { joinNames } from "./format-plan.ts";
+
+const POLL_MS = 500;
+/** The command gives up on a machine that is silent for this long, or on a cluster that makes no progress for that long. */
+const SILENCE_MS = 30_000;
+const STALL_MS = 120_000;
+/** A machine normally joins within this time. After it, the command says what each one waits for. */
+const EXPLAIN_MS = 20_000;
+
+const STEPS: Readonly<Record<AttemptStep, string>> = {
+  check: "is checking the plan and its disk",
+  freeze: "is stopping the members",
+  "back-up": "is backing up the present state",
+  build: "is building the new cluster",
+};
+
+export interface FollowPorts {
+  readonly network: AgentNetwork;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly print: (line: string) => void;
+}
+
+/** Resolves once the attempt has committed. @throws RefusedError not_recovered, EnvironmentError timeout */
+export async function followAttempt(
+  ports: FollowPorts,
+  chosen: AnsweringMachine,
+  attempt: Pick<Attempt, "id" | "clusterId">,
+): Promise<void> {
+  const show = printOnce(ports);
+  for (; ; await ports.clock.sleep(POLL_MS)) {
+    const { aborted, lineage, driving } = await askUntilAnswer(ports, chosen);
+    if (lineage?.clusterId === attempt.clusterId) return;
+    const abort = aborted.find(({ id }) => id === attempt.id);
+    if (abort !== undefined)
+      throw new RefusedError("not_recovered", `no data was changed: ${abort.problem}`, {
+        advice: abort.advice ?? "repair that, and run the command again",
+      });
+    if (driving?.id !== attempt.id)
+      throw new RefusedError("not_recovered", `${chosen.name} is not working on this plan`, {
+        advice: "run the command again",
+      });
+    show(`${chosen.name} ${STEPS[driving.step]}`);
+  }
+}
+
+/**
+ * Resolves once the cluster has its full size, or has all the machines that there are.
+ * @param missing The names of the old members that have not answered.
+ * @throws RefusedError not_recovered, EnvironmentError timeout
+ */
+export async function followGrowth(
+  ports: FollowPorts,
+  first: AnsweringMachine,
+  machines: readonly AnsweringMachine[],
+  missing: readonly string[],
+): Promise<void> {
+  const { clock, print } = ports;
+  const show = printOnce(ports);
+  const showReasons = printOnce(ports);
+  let progress = { count: 0, atMs: clock.now() };
+  for (; ; await clock.sleep(POLL_MS)) {
+    const { member, activity, lineage, size = 0 } = await askUntilAnswer(ports, first);
+    if (activity.type === "failed")
+      throw new RefusedError(
+        "not_recovered",
+        `the new cluster's member does not start on ${first.name}. Its log ends with:\n${activity.reason?.trim()}\n${first.name} keeps trying`,
+        {
+          advice: `repair that, or stop \`quorate join\` there and run this command again with --gone ${first.name}`,
+        },
+      );
+    const cluster =
+      hasLeader(member) && member?.cluster?.clusterId === lineage?.clusterId ? member?.cluster : undefined;
+    const voters =
+      cluster?.members.filter(({ isLearner, clientUrls }) => !isLearner && clientUrls.length > 0) ?? [];
+    const hasLeft = ({ data }: AnsweringMachine): boolean =>
+      data?.state === "left" || lineage?.leftIds.some((id) => id === data?.memberId) === true;
+    const awaited = machines.filter(
+      (machine) => !hasLeft(machine) && !voters.some((voter) => sharesUrl(voter, machine)),
+    );
+    const names = voters.map(({ name }) => name);
+    if (voters.length > progress.count) progress = { count: voters.length, atMs: clock.now() };
+    if (voters.length > 0)
+      show(`The cluster accepts writes, with ${voters.length} of ${size} members: ${joinNames(names)}`);
+    else if (progress.count === 0) show(`${first.name} is starting the new cluster`);
+
+    if (voters.length > 0 && (voters.length >= size || awaited.length === 0)) {
+      print(
+        `Done: cluster ${cluster?.clusterId} (generation ${lineage?.generation}) has ${voters.length} of ${size} members.`,
+      );
+      const absent = missing.filter((name) => !names.includes(name));
+      if (voters.length < size)
+        print(
+          `${absent.length === 0 ? "" : `Missing: ${joinNames(absent)}. `}Run \`quorate join\` on ${plural(size - voters.length, "more machine")}.`,
+        );
+      return;
+    }
+    const stalledMs = clock.now() - progress.atMs;
+    if (stalledMs < EXPLAIN_MS) continue;
+    const reasons = await Promise.all(awaited.map((machine) => explainAbsence(ports, machine)));
+    showReasons(`Waiting for ${reasons.join(", ")}`);
+    if (stalledMs < STALL_MS) continue;
+    throw new EnvironmentError(
+      "timeout",
+      `the new cluster has ${voters.length} of ${size} members, and these are missing: ${reasons.join(", ")}`,
+      {
+        advice: "they keep trying without this command, so watch them with `quorate status`",
+      },
+    );
+  }
+}
+
+async function explainAbsence(
+  { network, signal }: FollowPorts,
+  { name, address }: AnsweringMachine,
+): Promise<string> {
+  try {
+    const { activity, member } = await network.connect(address, signal).status();
+    return `${name} (${activity.reason ?? member?.fault?.problem ?? "its member has not caught up"})`;
+  } catch (error) {
+    if (!isExpected(error)) throw error;
+    return `${name} (${error.problem})`;
+  }
+}
+
+async function askUntilAnswer(
+  { network, clock, signal }: FollowPorts,
+  { name, address }: AnsweringMachine,
+): Promise<MachineStatus> {
+  for (const untilMs = clock.now() + SILENCE_MS; ; await clock.sleep(POLL_MS)) {
+    try {
+      return await network.connect(address, signal).status();
+    } catch (cause) {
+      if (!isExpected(cause)) throw cause;
+      if (clock.now() >= untilMs)
+        throw new EnvironmentError(
+          "timeout",
+          `${name} has stopped answering, and may still be working: ${cause.problem}`,
+          {
+            advice: `start \`quorate join\` there, and run this command again; if that machine is lost, add --gone ${name}`,
+            cause,
+          },
+        );
+    }
+  }
+}
+
+function printOnce({ print }: FollowPorts): (line: string) => void {
+  let last = "";
+  return (line) => {
+    if (line !== last) print(line);
+    last = line;
+  };
+}

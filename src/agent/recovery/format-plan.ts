@@ -1,0 +1,204 @@
+/** What a tired operator reads before an irreversible step: a short table, and three sentences. Pure. */
+import { plural } from "#lib/plural.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import { nameSource } from "../rules/choose-source.ts";
+import { type FullPlan, listLeftIds } from "../rules/confirm-plan.ts";
+import { listAgentAddresses } from "../rules/contact.ts";
+import { isReplaced } from "../rules/lineage.ts";
+import { type DataStatus, hasLeader } from "../rules/machine-status.ts";
+import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
+import type { RecoveryDecision } from "../rules/plan-recovery.ts";
+import { formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
+import type { RecoverySource } from "../rules/recovery-source.ts";
+import { describeSilence } from "../rules/silent-members.ts";
+
+/** A smaller difference between two clocks is not worth the operator's attention. */
+const CLOCK_NOTICE_MS = 60_000;
+const UNITS = [
+  ["day", 86_400_000],
+  ["hour", 3_600_000],
+  ["minute", 60_000],
+] as const;
+
+/**
+ * One row for each machine and each silent member, for data that was moved aside, and for the best backup.
+ * @param named The addresses that the operator has given. @param now Milliseconds since 1970.
+ */
+export function formatSources(
+  decision: RecoveryDecision,
+  survey: MachineSurvey,
+  named: readonly string[],
+  now: number,
+): readonly string[] {
+  const { machines, failures } = survey;
+  const chosen = decision.type === "plan" ? decision.source : undefined;
+  const mark = (isChosen: boolean, name: string): string => `${isChosen ? "*" : " "} ${name}`;
+  const rows = machines.flatMap((machine) =>
+    [machine.data, ...machine.aside].map((data) => [
+      mark(data !== undefined && data === chosen?.data, nameSource({ machine, data }, machines)),
+      listAgentAddresses(machine)[0] ?? machine.address,
+      ...describeData(machine, data),
+    ]),
+  );
+  const backup =
+    chosen?.backup ??
+    decision.sources.flatMap((source) => source.backup ?? []).toSorted((a, b) => b.time - a.time)[0];
+  if (backup !== undefined) {
+    const { term, index } = backup.lastEntry;
+    const entry = `${backup.generation}/${term}/${index}`;
+    rows.push([
+      mark(backup === chosen?.backup, "backup"),
+      "-",
+      entry,
+      formatAge(now - backup.time),
+      `taken at ${formatTime(backup.time)}`,
+    ]);
+  }
+  const silent = decision.silent.toSorted((a, b) => a.label.localeCompare(b.label, "en", { numeric: true }));
+  for (const member of silent)
+    rows.push([
+      mark(false, member.label),
+      listAgentAddresses(member)[0] ?? "-",
+      "-",
+      "-",
+      `no answer (${describeSilence(member)})`,
+    ]);
+  for (const [address, { type, text }] of failures) {
+    // A former member's address is expected to be silent, unless it is all that there is to show.
+    const isWanted = named.includes(address) || machines.length === 0 || type === "certificate";
+    if (isWanted && !rows.some((row) => row[1] === address))
+      rows.push([mark(false, "-"), address, "-", "-", `no answer (agent: ${text})`]);
+  }
+  return rows.length === 0
+    ? []
+    : alignColumns([[mark(false, "SOURCE"), "ADDRESS", "GENERATION/TERM/INDEX", "AGE", "STATE"], ...rows]);
+}
+
+function describeData(
+  { member, lineage, time, attempts }: AnsweringMachine,
+  data: DataStatus | undefined,
+): readonly string[] {
+  if (data === undefined) return ["-", "-", "no data"];
+  const { contents, damage, state, folder, generation } = data;
+  if (damage !== undefined) return ["-", "-", `damaged: ${damage}`];
+  const notes = [
+    { intact: "intact", damaged: "damaged", removed: "a removed member's", left: "has left the cluster" }[
+      state
+    ],
+    isReplaced(lineage, data.clusterId) && "from before the last recovery",
+    data.hasLostWrites && "with writes that the recovery missed",
+    folder === undefined && attempts.length > 0 && "frozen",
+    folder === undefined && hasLeader(member) && `serving as ${member?.role}`,
+  ];
+  const text = notes.filter(Boolean).join(", ");
+  if (contents === undefined) return [`${generation}/-/${member?.appliedIndex ?? "-"}`, "current", text];
+  // Both times come from that machine's clock, so the age is right even if the clock is wrong.
+  return [
+    `${generation}/${contents.lastEntry.term}/${contents.lastEntry.index}`,
+    formatAge(time - contents.writtenAt),
+    text,
+  ];
+}
+
+/** What the operator should know although it does not change the plan. */
+export function listWarnings(
+  decision: RecoveryDecision,
+  { machines }: MachineSurvey,
+  { origin }: RecoveryRequest,
+  report: Report | undefined,
+  now: number,
+): readonly string[] {
+  const warnings = machines.flatMap(({ name, clockAheadMs, backups }) => [
+    ...(Math.abs(clockAheadMs) < CLOCK_NOTICE_MS
+      ? []
+      : [
+          `The clock of ${name} is ${formatAge(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's.`,
+        ]),
+    ...(backups?.problem === undefined ? [] : [`${name} ${backups.problem}.`]),
+  ]);
+  if (report === undefined || (decision.type === "plan" && decision.isLossless)) return warnings;
+  const { health, lastBackup, members } = report;
+  const author = members.find(({ id }) => id === health?.by)?.name ?? "A member";
+  if (
+    health?.hasQuorum &&
+    now - health.time < SILENT_AFTER_MS &&
+    !machines.some(({ member }) => hasLeader(member))
+  )
+    warnings.push(
+      `${author} reported a quorum ${formatAge(now - health.time)} ago. Make sure that the cluster was lost after that.`,
+    );
+  const isFound = decision.sources.some(
+    ({ backup }) => backup !== undefined && backup.time >= (lastBackup ?? 0),
+  );
+  if (lastBackup !== undefined && !isFound && origin === undefined && machines.length > 0)
+    warnings.push(
+      `The cluster reported a backup at ${formatTime(lastBackup)}, but no machine that has answered finds it.`,
+    );
+  return warnings;
+}
+
+/** Says what will happen, what is lost, and what becomes of the present data. */
+export function formatPlan(
+  plan: FullPlan,
+  survey: MachineSurvey,
+  request: RecoveryRequest,
+  now: number,
+): readonly string[] {
+  const { source, size, backsUp } = plan;
+  const leftIds = listLeftIds(plan, survey);
+  const others = survey.machines.filter(
+    ({ instance, data }) =>
+      instance !== source.machine.instance &&
+      data?.state !== "left" &&
+      !leftIds.includes(data?.memberId ?? ""),
+  );
+  const joining =
+    others.length === 0 || size === 1
+      ? ""
+      : `, and ${joinNames(others.map(({ name }) => name))} can then join it`;
+  return [
+    `${source.machine.name} will start a new cluster for ${plural(size, "member")} from ${describeSource(source, request)}${joining}.`,
+    describeLoss(plan, request, now),
+    `Clients get no answer until it runs${backsUp ? ", the present state is backed up first," : ","} and each machine keeps its present data in an aside-… folder.`,
+  ];
+}
+
+function describeSource({ data, backup }: RecoverySource, { origin }: RecoveryRequest): string {
+  if (backup !== undefined)
+    return `${origin?.keys === undefined ? "the" : "the other cluster's"} backup of ${formatTime(backup.time)}`;
+  return data?.folder === undefined ? "its own data" : `its data in ${data.folder}`;
+}
+
+function describeLoss(
+  { source, isLossless, silent }: FullPlan,
+  { origin, from }: RecoveryRequest,
+  now: number,
+): string {
+  const { backup, data, machine } = source;
+  if (isLossless)
+    return "A majority's logs were compared, so no acknowledged write will be lost, except for keys of the old v2 API.";
+  if (origin?.keys !== undefined)
+    return "Everything that this cluster holds now WILL BE LOST, including its users.";
+  if (backup !== undefined)
+    return `Every write after that backup, which is ${formatAge(now - backup.time)} old, WILL BE LOST, and so will all v2 keys.`;
+  const age =
+    data?.contents === undefined
+      ? ""
+      : `, which last changed ${formatAge(machine.time - data.contents.writtenAt)} ago,`;
+  const missing =
+    from === undefined && silent.length > 0
+      ? ` (${joinNames(silent.map(({ label }) => label))} may have more)`
+      : "";
+  return `Any write that is not in that data${age} WILL BE LOST${missing}, and so will all v2 keys.`;
+}
+
+export function joinNames(names: readonly string[]): string {
+  return new Intl.ListFormat("en-GB").format([...new Set(names)].toSorted());
+}
+
+function formatAge(ms: number): string {
+  const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["second", 1000];
+  return plural(Math.max(0, Math.round(ms / unitMs)), unit);
+}

@@ -1,0 +1,172 @@
+/**
+ * Keeps calling the other machines' agents, and answers their calls. This one exchange teaches them each other's ports,
+ * ends a freeze, and fences the members of a replaced cluster (step 8 of a recovery).
+ */
+import { isExpected } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { applyGreeting, type Channel, type Greeting } from "../rules/agent-state.ts";
+import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
+import { hasMoved } from "../rules/decide-restart.ts";
+import type { ClusterMembers } from "../rules/machine-status.ts";
+import type { LocalMachine } from "../state/local-machine.ts";
+
+/** The pause between two calls: while this machine is frozen, between members that serve together, and otherwise. */
+const PAUSE_MS = { frozen: 1000, settled: 30_000, other: 5000 };
+/** Beyond this number, the addresses that only the token names are not called. */
+const ADDRESSES_MAX = 256;
+
+interface Call {
+  readonly atMs: number;
+  /** The news that it has carried. */
+  readonly summary: string;
+  pending: Promise<Greeting | undefined> | undefined;
+  answer: Greeting | undefined;
+}
+
+export class Greeter {
+  /** The last cluster that has called this machine although it does not list its member at this address. */
+  introduction: ClusterMembers | undefined;
+  readonly #local: LocalMachine;
+  readonly #signal: AbortSignal;
+  readonly #now: () => number;
+  readonly #calls = new Map<string, Call>();
+  #participants: readonly Contact[] = [];
+
+  constructor(local: LocalMachine, signal: AbortSignal) {
+    this.#local = local;
+    this.#signal = signal;
+    this.#now = local.machine.clock(signal).now;
+  }
+
+  /** Begins to call the machines that take part in this machine's attempt. */
+  setParticipants(contacts: readonly Contact[]): void {
+    this.#participants = contacts;
+    void this.callAll();
+  }
+
+  /** Implements `AgentApi.greet`. */
+  answer(greeting: Greeting): Greeting {
+    const { from, serving } = greeting;
+    this.#local.addresses.add(from, this.#now());
+    this.#apply(greeting, "request");
+    const memberId = this.#local.data?.memberId;
+    if (serving !== undefined && memberId !== undefined && !this.#isRival(serving)) {
+      const own = serving.members.find(({ id }) => id === memberId);
+      const isInPlace = own !== undefined && !hasMoved(own, this.#local.machine.contact);
+      this.introduction = isInPlace ? undefined : serving;
+    }
+    // The caller may not trust this machine's answer, so it gets the same word at its own port.
+    const answer = this.#createGreeting();
+    // The same word is not repeated at once, or two machines without a leader would call each other back without end.
+    const pauseMs = serving === undefined ? PAUSE_MS.other : PAUSE_MS.settled;
+    for (const address of this.#listAddresses([from])) void this.#callIfDue(address, answer, pauseMs);
+    return answer;
+  }
+
+  /** Calls every machine that is due. Never rejects. @returns once those have answered whose word counts here. */
+  async callAll(): Promise<void> {
+    const { addresses, store, token, serving, data } = this.#local;
+    const { lineage, mayFence, attempts } = store.current;
+    const trusted = this.#listTrusted();
+    const others = [
+      ...this.#participants,
+      ...addresses.listCallers(this.#now()),
+      ...(mayFence ? (lineage?.replaces.toReversed().flatMap(({ contacts }) => contacts) ?? []) : []),
+      ...(data === undefined ? [] : token.announcements),
+      ...token.members,
+    ];
+    const all = [...new Set([...trusted, ...this.#listAddresses(others)])].slice(0, ADDRESSES_MAX);
+    for (const [address, { pending }] of this.#calls)
+      if (pending === undefined && !all.includes(address)) this.#calls.delete(address);
+    const greeting = this.#createGreeting();
+    const calls = all.map((address) => {
+      const isSettled =
+        serving !== undefined && this.#calls.get(address)?.answer?.serving?.clusterId === serving.clusterId;
+      return this.#callIfDue(
+        address,
+        greeting,
+        PAUSE_MS[attempts.length > 0 ? "frozen" : isSettled ? "settled" : "other"],
+      );
+    });
+    await Promise.all(calls.slice(0, trusted.length));
+  }
+
+  /** Only the operator chooses between the sides of a split, so one must not take the other's member during an election. */
+  #isRival({ clusterId }: ClusterMembers): boolean {
+    const { data, generation } = this.#local;
+    if (data?.state !== "intact" || data.clusterId === clusterId) return false;
+    // Data that this token has followed is not foreign. The caller may be a new machine that a forged report has lured away.
+    return generation() !== undefined || data.members.filter(({ isLearner }) => !isLearner).length === 1;
+  }
+
+  /** The addresses on this machine's own disk. A forged report could name any other. */
+  #listTrusted(): readonly string[] {
+    const { addresses, store, data } = this.#local;
+    const { lineage, attempts } = store.current;
+    const members = [...(data?.members ?? []), ...(lineage?.members ?? [])].map((member) =>
+      addresses.withPort(member),
+    );
+    return this.#listAddresses([...members, ...attempts.map(({ chosen }) => chosen)]);
+  }
+
+  /** Lists each address once, and leaves out this machine's own. */
+  #listAddresses(contacts: readonly Contact[]): readonly string[] {
+    const addresses = new Set<string>();
+    for (const contact of contacts) for (const address of listAgentAddresses(contact)) addresses.add(address);
+    for (const address of listAgentAddresses(this.#local.machine.contact)) addresses.delete(address);
+    return [...addresses];
+  }
+
+  async #callIfDue(address: string, greeting: Greeting, pauseMs: number): Promise<void> {
+    if (this.#signal.aborted) return;
+    const summary = `${greeting.lineage?.clusterId} ${greeting.serving?.clusterId} ${greeting.abortedIds.at(-1)}`;
+    const last = this.#calls.get(address);
+    if (last?.summary === summary && (last.pending !== undefined || this.#now() - last.atMs < pauseMs)) {
+      await last.pending;
+      return;
+    }
+    const call: Call = { atMs: this.#now(), summary, pending: undefined, answer: undefined };
+    this.#calls.set(address, call);
+    call.pending = this.#call(address, greeting);
+    call.answer = await call.pending;
+    call.pending = undefined;
+  }
+
+  async #call(address: string, greeting: Greeting): Promise<Greeting | undefined> {
+    const { machine, addresses } = this.#local;
+    try {
+      const answer = await machine.agents.connect(address, this.#signal).greet(greeting);
+      this.#signal.throwIfAborted();
+      if (listAgentAddresses(answer.from).includes(address)) addresses.add(answer.from);
+      if (this.#listTrusted().includes(address)) this.#apply(answer, "answer");
+      return answer;
+    } catch (error) {
+      // Most of these addresses are expected to be silent, and `quorate status` shows those that should not be.
+      if (!isExpected(error) && !this.#signal.aborted) logBug(machine.logger, "call another agent", error);
+      return undefined;
+    }
+  }
+
+  #apply(greeting: Greeting, channel: Channel): void {
+    const { store, data, machine } = this.#local;
+    const before = store.current.lineage?.clusterId;
+    store.remember((state) => applyGreeting(state, greeting, channel, data?.clusterId));
+    const after = store.current.lineage?.clusterId;
+    if (after !== before && data !== undefined && after !== data.clusterId)
+      machine.logger.warn("a recovery has replaced this member's cluster", {
+        "cluster-id": after,
+        "told-by": greeting.from.name,
+      });
+  }
+
+  #createGreeting(): Greeting {
+    const { machine, store, serving } = this.#local;
+    const { lineage, mayFence, aborted } = store.current;
+    return {
+      from: toContact(machine.contact),
+      serving,
+      lineage: mayFence ? lineage : undefined,
+      abortedIds: aborted.map(({ id }) => id),
+    };
+  }
+}

@@ -1,0 +1,182 @@
+/** What an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
+import { type Problem, RefusedError } from "#lib/errors.ts";
+import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./attempt.ts";
+import type { Contact } from "./contact.ts";
+import { hasMoved } from "./decide-restart.ts";
+import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts";
+import type { ClusterMembers } from "./machine-status.ts";
+import type { ReportHint } from "./recovery-request.ts";
+
+/** A machine that has slept through more aborts than this stays frozen until the next recovery. */
+const ABORTED_MAX = 32;
+
+export interface AgentState {
+  /** The token with which the member last started. */
+  readonly token?: string | undefined;
+  readonly member?: RememberedMember | undefined;
+  readonly attemptedGeneration: number;
+  readonly attempts: readonly OpenAttempt[];
+  /** This machine's own attempts that will never commit. */
+  readonly aborted: readonly AbortedAttempt[];
+  readonly lineage?: Lineage | undefined;
+  /**
+   * Whether the lineage was made here or has arrived at this agent's port. Only then does the agent pass it on. Otherwise
+   * somebody with the secret but without a route could lure a new machine, and let it carry his fence to the members.
+   */
+  readonly mayFence?: boolean | undefined;
+  /** Set from the commit of this machine's attempt until the new cluster has had a leader. */
+  readonly founding?: "install" | "start" | undefined;
+}
+
+/** The member as the agent last saw it. It has the other agents' ports, and it outlasts damage to the data. */
+export interface RememberedMember extends ClusterMembers {
+  readonly memberId: string;
+  /** From the last report of this cluster that the member saw. A lineage overrides it. */
+  readonly generation?: number | undefined;
+  readonly removal?: "removed" | "left" | undefined;
+}
+
+/** What two agents tell each other, in a request and in its response. */
+export interface Greeting {
+  readonly from: Contact;
+  /** The sender's cluster, if its member has a leader. */
+  readonly serving?: ClusterMembers | undefined;
+  readonly lineage?: Lineage | undefined;
+  /** The IDs of the sender's own aborted attempts. */
+  readonly abortedIds: readonly string[];
+}
+
+export const EMPTY_STATE: AgentState = { attemptedGeneration: 0, attempts: [], aborted: [] };
+
+const SUPERSEDED: Problem = {
+  problem: "another recovery or restore has superseded this one",
+  advice: "run `quorate status` to see its result",
+};
+
+/**
+ * Records an attempt. A lower attempt of another machine stays recorded, because it may have committed already, and the
+ * higher one may still abort. @throws RefusedError attempt_superseded
+ */
+export function recordAttempt(state: AgentState, attempt: OpenAttempt): AgentState {
+  // A generation is used up only by a freeze, because an order that fails the chosen machine's check may rest on lies.
+  const attemptedGeneration = Math.max(state.attemptedGeneration, attempt.isOwn ? 0 : attempt.generation);
+  if (state.attempts.some(({ id }) => id === attempt.id)) return { ...state, attemptedGeneration };
+  const isOver = state.aborted.some(({ id }) => id === attempt.id) || !isPending(attempt, state.lineage);
+  if (isOver || state.attempts.some((other) => isHigher(other, attempt))) throw supersededError();
+  const rest = abortOwn(state, () => true, SUPERSEDED);
+  return {
+    ...rest,
+    attempts: [...rest.attempts, attempt],
+    attemptedGeneration,
+  };
+}
+
+/** Changes nothing if the attempt has already ended. */
+export function abortAttempt(state: AgentState, id: string, why: Problem): AgentState {
+  return abortOwn(state, (attempt) => attempt.id === id, why);
+}
+
+/**
+ * Ends the attempt that the agent was driving when it stopped. At another address, this disk may be a copy whose
+ * original is about to commit, so the attempt stays open and is no longer this machine's to abort.
+ */
+export function abortAfterRestart(state: AgentState, self: Contact): AgentState {
+  const attempts = state.attempts.flatMap((each) => {
+    if (!hasMoved(each.chosen, self)) return each;
+    // Before its own freeze, this disk has promised nothing, and the order's generation may still rest on lies.
+    const isUnfrozen = each.isOwn && each.generation > state.attemptedGeneration;
+    return isUnfrozen ? [] : { ...each, isOwn: false };
+  });
+  return abortOwn({ ...state, attempts }, () => true, {
+    problem: `${self.name} was restarted before it had built the new cluster`,
+    advice: "run the command again",
+  });
+}
+
+/** The point of no return. @throws RefusedError attempt_superseded */
+export function commitAttempt(state: AgentState, id: string, lineage: Lineage): AgentState {
+  if (!state.attempts.some((each) => each.id === id)) throw supersededError();
+  return { ...state, attempts: [], lineage, mayFence: true, founding: "install" };
+}
+
+/** Notes what a member that has a leader says about its cluster. */
+export function rememberMember(
+  state: AgentState,
+  seen: Pick<RememberedMember, "clusterId" | "memberId" | "members">,
+  report: Pick<ReportHint, "clusterId" | "generation"> | undefined,
+): AgentState {
+  const { member, lineage } = state;
+  const known = member?.memberId === seen.memberId ? member.generation : undefined;
+  // `quorate adopt --yes` raises the generation of a cluster that was restored by hand.
+  const generation =
+    report?.clusterId === seen.clusterId ? Math.min(report.generation, REPORTED_GENERATION_MAX) : known;
+  const next = { ...state, member: { ...seen, generation } };
+  if (lineage?.clusterId !== seen.clusterId) return next;
+  return { ...next, lineage: { ...lineage, members: seen.members }, founding: undefined };
+}
+
+/** How a greeting arrived. The answers of all other addresses are ignored, because a forged report can name any address. */
+export type Channel = "request" | "answer";
+
+/**
+ * Applies another agent's direct word.
+ * @param dataClusterId The cluster of this machine's data, if it has any.
+ */
+export function applyGreeting(
+  state: AgentState,
+  greeting: Greeting,
+  channel: Channel,
+  dataClusterId: string | undefined,
+): AgentState {
+  const { lineage, serving, abortedIds } = greeting;
+  const open = state.attempts.filter(({ id }) => !abortedIds.includes(id));
+  const thawed = open.length === state.attempts.length ? state : { ...state, attempts: open };
+  if (lineage === undefined) return thawed;
+  const isServing = serving?.clusterId === lineage.clusterId;
+  const mayFence = channel === "request";
+  if (lineage.clusterId === state.lineage?.clusterId) {
+    const members = isServing ? serving.members : state.lineage.members;
+    // An answer must not add anything to a lineage that this agent passes on, and a request replaces an answer's.
+    const known = mayFence && !state.mayFence ? lineage : state.lineage;
+    return { ...thawed, lineage: { ...known, members }, mayFence: mayFence || state.mayFence };
+  }
+  if (!isSuccessor(state, lineage, isServing, dataClusterId)) return thawed;
+  // An attempt that ends a split in favour of this side hears of the other side as soon as it calls there.
+  const rest = abortOwn(thawed, (each) => !isPending(each, lineage), SUPERSEDED);
+  const attempts = rest.attempts.filter((each) => isPending(each, lineage));
+  const founding = state.founding === "install" ? state.founding : undefined;
+  return { ...rest, attempts, lineage, mayFence, founding };
+}
+
+function isSuccessor(
+  { lineage: known, founding }: AgentState,
+  lineage: Lineage,
+  isServing: boolean,
+  dataClusterId: string | undefined,
+): boolean {
+  if (isReplaced(known, lineage.clusterId)) return false;
+  const ownId = founding === "install" ? known?.clusterId : dataClusterId;
+  if (ownId === lineage.clusterId) return true;
+  // Two recoveries that did not know of each other are a split, and only the operator can choose between them.
+  if (ownId !== undefined && !isReplaced(lineage, ownId)) return false;
+  // A machine that has not joined either of them yet follows the one that it finds alive.
+  return known === undefined || isReplaced(lineage, known.clusterId) || isServing;
+}
+
+/** An attempt matters only if it was planned with knowledge of the last recovery. */
+function isPending(attempt: Attempt, lineage: Lineage | undefined): boolean {
+  return lineage === undefined || attempt.replaces.includes(lineage.clusterId);
+}
+
+function abortOwn(state: AgentState, matches: (attempt: Attempt) => boolean, why: Problem): AgentState {
+  const ended = state.attempts.filter((each) => each.isOwn && matches(each));
+  return {
+    ...state,
+    attempts: state.attempts.filter((each) => !ended.includes(each)),
+    aborted: [...state.aborted, ...ended.map(({ id }) => ({ id, ...why }))].slice(-ABORTED_MAX),
+  };
+}
+
+export function supersededError(): RefusedError {
+  return new RefusedError("attempt_superseded", SUPERSEDED.problem, { advice: SUPERSEDED.advice });
+}

@@ -1,0 +1,71 @@
+/** Decides what a machine says about itself at the discovery service. Pure. */
+import type { Announcement } from "#wire/signed/messages.ts";
+import { hasMoved } from "./decide-restart.ts";
+import { isReplaced } from "./lineage.ts";
+import { hasLeader, type MachineStatus } from "./machine-status.ts";
+import { listData } from "./silent-members.ts";
+
+/** An election or a normal start takes less time than this. */
+export const ELECTION_MS = 5000;
+
+export type News = Pick<Announcement, "kind" | "reason">;
+
+/**
+ * @param reportedId The cluster that the token follows.
+ * @param leaderlessMs How long the member has been running without a leader.
+ * @returns undefined if all is well.
+ */
+export function chooseAnnouncement(
+  status: MachineStatus,
+  reportedId: string | undefined,
+  leaderlessMs: number,
+): News | undefined {
+  const { activity, data, member, lineage, faults } = status;
+  const lost = listData(status).find(({ hasLostWrites }) => hasLostWrites);
+  if (lost !== undefined)
+    return {
+      kind: "lost-writes",
+      reason: `it has writes that the recovered cluster lacks, in ${lost.folder ?? "member"} in its data directory`,
+    };
+  if (activity.type === "failed")
+    return {
+      kind: "no-quorum",
+      reason: "the first member of the recovered cluster does not start; see its log",
+    };
+  if (data?.state === "damaged" && member === undefined)
+    return { kind: "waiting", reason: "its data is damaged" };
+  if (member === undefined)
+    return activity.reason === undefined
+      ? undefined
+      : { kind: "waiting", reason: hidePaths(activity.reason) };
+
+  // A recovered cluster is about to take the token over from the one that it has replaced.
+  if (
+    data !== undefined &&
+    reportedId !== undefined &&
+    reportedId !== data.clusterId &&
+    !isReplaced(lineage, reportedId)
+  )
+    return {
+      kind: hasLeader(member) ? "split" : "other-cluster",
+      reason: `it belongs to cluster ${data.clusterId}, but the token follows cluster ${reportedId}`,
+    };
+  if (hasLeader(member) || member.role === "unknown") {
+    const fault = faults.find(({ kind }) => kind === "report");
+    return fault && { kind: "cannot-report", reason: hidePaths((member.fault ?? fault).problem) };
+  }
+  // Nobody can find a machine with a new address until it says where it is.
+  if (isAtNewAddress(status)) return { kind: "no-quorum", reason: "it has a new address, and no leader" };
+  return leaderlessMs < ELECTION_MS ? undefined : { kind: "no-quorum", reason: "it has no leader" };
+}
+
+/** Whether the member's own list has other peer URLs for it than the machine has now. */
+export function isAtNewAddress(status: MachineStatus): boolean {
+  const { data } = status;
+  return data?.members.some((each) => each.id === data.memberId && hasMoved(each, status)) === true;
+}
+
+/** Anybody with the token's URL can read an announcement. */
+function hidePaths(text: string): string {
+  return text.replaceAll(/(?<=^|[\s("'])(?:\/[^\s/,;:)"']+){2,}/g, "…");
+}

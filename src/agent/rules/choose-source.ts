@@ -1,0 +1,195 @@
+/** Chooses the data from which the new cluster starts. Pure. */
+import type { Problem } from "#lib/errors.ts";
+import { listAgentAddresses } from "./contact.ts";
+import type { KnownCluster } from "./known-clusters.ts";
+import { hasLostWrites, isReplaced } from "./lineage.ts";
+import { comparePositions } from "./log-position.ts";
+import type { AnsweringMachine } from "./machine-survey.ts";
+import { formatCommand, formatTime, type RecoveryRequest, type SourceId } from "./recovery-request.ts";
+import {
+  hasRoom,
+  isComplete,
+  isNewer,
+  isRetired,
+  isSameSource,
+  type RecoverySource,
+} from "./recovery-source.ts";
+
+export type SourceChoice =
+  | { readonly type: "source"; readonly source: RecoverySource }
+  /** `commands` are the operator's alternatives. */
+  | ({ readonly type: "no-source" | "conflict"; readonly commands: readonly RecoveryCommand[] } & Problem);
+
+export type RecoveryCommand = Pick<RecoveryRequest, "from" | "time">;
+
+export interface SourceOptions {
+  readonly machines: readonly AnsweringMachine[];
+  readonly clusters: readonly KnownCluster[];
+  readonly sources: readonly RecoverySource[];
+  /** The source that the operator has accepted. It wins every tie. */
+  readonly accepted: SourceId | undefined;
+}
+
+export function chooseSource({ from, time }: RecoveryCommand, options: SourceOptions): SourceChoice {
+  const { machines, accepted } = options;
+  const sources = options.sources.filter(isUsable);
+  if (time === undefined && from === undefined) return chooseNewest(options);
+  const kept = sources.find((source) => isSameSource(source, accepted));
+  if (kept !== undefined) return { type: "source", source: kept };
+  if (time !== undefined) return chooseBackup(time, sources);
+
+  const stored = sources.filter(({ data }) => data !== undefined);
+  const named = stored.find((source) => nameSource(source, machines) === from);
+  if (named !== undefined) return { type: "source", source: named };
+  const names = stored.map((source) => nameSource(source, machines));
+  return {
+    type: "no-source",
+    problem: `--from ${from} is not the intact data of a machine that has answered`,
+    advice: names.length === 0 ? "leave out --from to use a backup" : `choose one of ${names.join(", ")}`,
+    commands: names.length === 0 ? [{}] : names.map((name) => ({ from: name })),
+  };
+}
+
+/** The value of `--from` for a machine's data. The agent's address stands for a name that two machines have. */
+export function nameSource(
+  { machine, data }: Pick<RecoverySource, "machine" | "data">,
+  machines: readonly AnsweringMachine[],
+): string {
+  const hasTwin = machines.some((other) => other !== machine && other.name === machine.name);
+  const name = hasTwin ? (listAgentAddresses(machine)[0] ?? machine.instance) : machine.name;
+  return data?.folder === undefined ? name : `${name}/${data.folder}`;
+}
+
+function chooseNewest({ machines, clusters, accepted }: SourceOptions): SourceChoice {
+  const [top, ...others] = clusters
+    .toSorted((a, b) => b.generation - a.generation)
+    .flatMap((cluster) => {
+      const [best] = rankWithinCluster(cluster.sources, accepted);
+      return best === undefined ? [] : [{ cluster, best }];
+    });
+  if (top === undefined)
+    return {
+      type: "no-source",
+      problem: "no machine that has answered has intact data or a backup",
+      advice:
+        "start `quorate join` on a machine that has its data, or with the cluster's --backup-to; if neither exists, begin again with `quorate new --signed`",
+      commands: [],
+    };
+
+  const { cluster, best } = top;
+  const rivals = others.flatMap((other) => findRival(other.cluster, cluster, machines) ?? []);
+  if (rivals.length > 0)
+    return describeConflict(
+      "two clusters have taken writes since they parted, and only one can be kept",
+      [best, ...rivals],
+      machines,
+    );
+  const retired = cluster.sources.find((source) => isRetired(source) && isNewer(source, best));
+  if (retired !== undefined && !isComplete(best, cluster.sources))
+    return describeConflict(
+      "the newest data belongs to a member that was removed",
+      [retired, best],
+      machines,
+    );
+  return { type: "source", source: best };
+}
+
+/** A member's data beats a backup of the same age, and retired members' data comes last. */
+function rankWithinCluster(
+  sources: readonly RecoverySource[],
+  accepted: SourceId | undefined,
+): readonly RecoverySource[] {
+  // Once the operator has accepted a complete log, a longer one can only add writes that were never acknowledged.
+  const isSettled = (source: RecoverySource): boolean =>
+    isSameSource(source, accepted) && isComplete(source, sources);
+  return sources
+    .filter(isUsable)
+    .toSorted(
+      (a, b) =>
+        prefer(isSettled, a, b) ||
+        prefer(isRetired, b, a) ||
+        comparePositions(b.lastEntry, a.lastEntry) ||
+        prefer(({ data }) => data !== undefined, a, b) ||
+        prefer((source) => isSameSource(source, accepted), a, b) ||
+        compareMachines(a, b),
+    );
+}
+
+/** Finds data of another cluster with writes that no recovery has given up. */
+export function findRival(
+  other: KnownCluster,
+  top: KnownCluster,
+  machines: readonly AnsweringMachine[],
+): RecoverySource | undefined {
+  const usable = other.sources.filter(isUsable);
+  // An earlier generation's backups are this cluster's own past.
+  if (other.state !== "replaced")
+    return usable.find(({ data }) => data !== undefined || other.generation === top.generation);
+  const lineages = machines
+    .map(({ lineage }) => lineage)
+    .filter((lineage) => isReplaced(lineage, other.clusterId));
+  return usable.find(
+    ({ data }) =>
+      data !== undefined && lineages.length > 0 && lineages.every((each) => hasLostWrites(each, data)),
+  );
+}
+
+function chooseBackup(time: number | "latest", sources: readonly RecoverySource[]): SourceChoice {
+  const backups = sources.flatMap((source) =>
+    source.backup === undefined ? [] : [{ source, ...source.backup }],
+  );
+  if (backups.length === 0)
+    return {
+      type: "no-source",
+      problem: "no machine that has answered finds an intact backup",
+      advice:
+        "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
+      commands: [],
+    };
+  // Backups are listed to the second.
+  const early = backups.filter((each) => time === "latest" || Math.floor(each.time / 1000) * 1000 <= time);
+  const [best] = early.toSorted((a, b) => {
+    const byHistory = b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry);
+    // A machine with a wrong clock must not decide which backup is the latest.
+    if (time === "latest" && byHistory !== 0) return byHistory;
+    return b.time - a.time || compareMachines(a.source, b.source);
+  });
+  if (best !== undefined) return { type: "source", source: best.source };
+  const oldest = Math.min(...backups.map((each) => each.time));
+  return {
+    type: "no-source",
+    problem: "there is no backup from that time or earlier",
+    advice: `the oldest one is --time ${formatTime(oldest)}`,
+    commands: [{ time: oldest }],
+  };
+}
+
+/** A restore backs up the chosen machine's data first, so the leader is the best one. */
+function compareMachines(a: RecoverySource, b: RecoverySource): number {
+  return (
+    prefer(hasRoom, a, b) ||
+    prefer(({ machine }) => machine.member?.role === "leader", a, b) ||
+    prefer(({ machine }) => machine.data?.state === "intact", a, b)
+  );
+}
+
+/** An empty log has nothing to recover, and a machine that has left must not return just to fetch a backup. */
+function isUsable({ machine, data }: RecoverySource): boolean {
+  return data === undefined ? machine.data?.state !== "left" : data.contents?.lastEntry.index !== 0;
+}
+
+function prefer(test: (source: RecoverySource) => boolean, a: RecoverySource, b: RecoverySource): number {
+  return Number(test(b)) - Number(test(a));
+}
+
+export function describeConflict(
+  problem: string,
+  choices: readonly RecoverySource[],
+  machines: readonly AnsweringMachine[],
+): Exclude<SourceChoice, { type: "source" }> {
+  const commands = choices.map((source) =>
+    source.backup === undefined ? { from: nameSource(source, machines) } : { time: source.backup.time },
+  );
+  const lines = commands.map((command) => `\`quorate ${formatCommand(command)}\``);
+  return { type: "conflict", problem, advice: `choose with ${lines.join(" or ")}`, commands };
+}

@@ -1,0 +1,145 @@
+/** Turns a plan into the chosen machine's order, and checks there that the plan still holds. Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import { supersededError } from "./agent-state.ts";
+import { isHigher } from "./attempt.ts";
+import { listAgentAddresses, toContact } from "./contact.ts";
+import { listOpenAttempts } from "./known-clusters.ts";
+import { type Lineage, toGeneration } from "./lineage.ts";
+import { EMPTY_LOG } from "./log-position.ts";
+import type { ClusterMembers } from "./machine-status.ts";
+import type { MachineSurvey } from "./machine-survey.ts";
+import { planRecovery, type RecoveryDecision } from "./plan-recovery.ts";
+import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
+import { identifySource, isSameSource } from "./recovery-source.ts";
+
+/** The fence forgets the oldest clusters, and the members that left first, beyond these numbers. */
+const REPLACED_MAX = 64;
+const LEFT_MAX = 128;
+
+export type FullPlan = Extract<RecoveryDecision, { type: "plan" }>;
+
+/** @param id 32 random hex digits. */
+export function createOrder(
+  id: string,
+  plan: FullPlan,
+  { machines }: MachineSurvey,
+  request: RecoveryRequest,
+): RecoveryOrder {
+  return {
+    id,
+    generation: plan.generation,
+    request: { ...request, size: plan.size },
+    source: identifySource(plan.source),
+    isLossless: plan.isLossless,
+    replaces: plan.clusters.map(({ clusterId }) => clusterId),
+    machines: machines.map((machine) => ({ ...toContact(machine), instance: machine.instance })),
+  };
+}
+
+/** Plans again with new answers. @throws RefusedError not_recovered or attempt_superseded, unless the order still holds. */
+export function confirmPlan(order: RecoveryOrder, survey: MachineSurvey): FullPlan {
+  const { machines, failures } = survey;
+  if (listOpenAttempts(machines).some((other) => isHigher(other, order))) throw supersededError();
+  for (const expected of order.machines) {
+    if (machines.some(({ instance }) => instance === expected.instance)) continue;
+    const [failure] = listAgentAddresses(expected).flatMap((address) => failures.get(address) ?? []);
+    if (failure === undefined) reject(`${expected.name} has restarted`);
+    throw new RefusedError(
+      "not_recovered",
+      `the chosen machine cannot reach the agent of ${expected.name}: ${failure.text}`,
+      {
+        advice: `let the machines reach each other's agent port, or stop \`quorate join\` on ${expected.name}, and run the command again`,
+      },
+    );
+  }
+
+  const plan = planRecovery(survey, order.request, order);
+  if (plan.type === "healthy" || plan.type === "under-way") reject("the cluster has a quorum again");
+  // The operator's command may not reach what this machine reaches, and would then only make the same plan again.
+  const unseen = machines.find(
+    (machine) => !order.machines.some(({ instance }) => instance === machine.instance),
+  );
+  const advice = unseen && `run the command again, on a machine that reaches ${unseen.name}`;
+  if (plan.type !== "plan") reject(plan.problem, advice ?? plan.advice);
+  const change = describeChange(order, plan);
+  if (change !== undefined) reject(change, advice);
+  return plan;
+}
+
+function describeChange(
+  order: RecoveryOrder,
+  { source, unconfirmed, isLossless, clusters }: FullPlan,
+): string | undefined {
+  if (!isSameSource(source, order.source)) return `${source.machine.name} has better data`;
+  if (unconfirmed[0] !== undefined) return `${unconfirmed[0].label} does not answer`;
+  if (order.isLossless && !isLossless) return "writes may now be lost";
+  for (const { clusterId, generation, revision } of clusters.filter(({ state }) => state === "live")) {
+    if (!order.replaces.includes(clusterId) || generation >= order.generation)
+      return "another recovery has begun meanwhile";
+    if (toGeneration(revision) >= order.generation) return "the cluster's revision is higher than it seemed";
+  }
+  return undefined;
+}
+
+/**
+ * @param founded Its `leftIds` are those that the new cluster's own data records.
+ * @param acceptedIds The clusters that the operator's plan has named.
+ */
+export function createLineage(
+  plan: FullPlan,
+  survey: MachineSurvey,
+  founded: ClusterMembers & Pick<Lineage, "generation" | "leftIds">,
+  acceptedIds: readonly string[] = [],
+): Lineage {
+  const { clusters, size } = plan;
+  const leftIds = listLeftIds(plan, survey, founded.leftIds);
+  const replaces = clusters
+    .toSorted(
+      (a, b) => Number(a.state === "live") - Number(b.state === "live") || a.generation - b.generation,
+    )
+    .map(({ clusterId, generation, contacts, lastEntry, revision, isFinal }) => ({
+      clusterId,
+      generation,
+      contacts,
+      lastEntry,
+      revision,
+      isFinal,
+    }));
+  // The only machine that knew of a cluster may have followed another one since, and that cluster must still be fenced.
+  const forgotten = acceptedIds
+    .filter((id) => !clusters.some(({ clusterId }) => clusterId === id))
+    .map((clusterId) => ({
+      clusterId,
+      generation: 1,
+      contacts: [],
+      lastEntry: EMPTY_LOG,
+      revision: 0,
+      isFinal: false,
+    }));
+  return {
+    ...founded,
+    size,
+    replaces: [...forgotten, ...replaces].slice(-REPLACED_MAX),
+    leftIds: leftIds.slice(-LEFT_MAX),
+  };
+}
+
+/** The members that have left on purpose. Their own machines may not know it. */
+export function listLeftIds(
+  { clusters, sources }: FullPlan,
+  { machines }: MachineSurvey,
+  more: readonly string[] = [],
+): readonly string[] {
+  const recorded = [
+    ...machines.flatMap(({ lineage }) => lineage?.leftIds ?? []),
+    ...sources.flatMap(({ data }) => data?.contents?.leftIds ?? []),
+    ...more,
+  ];
+  // `quorate leave` records a member before it removes it, and may have been interrupted in between.
+  const members = clusters.flatMap((cluster) => cluster.sources[0]?.data?.members ?? []);
+  return [...new Set(recorded)].filter((id) => !members.some((member) => member.id === id));
+}
+
+function reject(reason: string, advice = "run the command again to see the new plan"): never {
+  throw new RefusedError("not_recovered", `the plan has changed, because ${reason}`, { advice });
+}

@@ -1,0 +1,27 @@
+/** Where a machine's agent can be reached. Pure. */
+
+export const DEFAULT_AGENT_PORT = 2384;
+
+export interface Contact {
+  /** The member's name. It is empty for a member that has never started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** Undefined if it is not known, or if the agent could not open its port. */
+  readonly agentPort?: number | undefined;
+}
+
+/** Returns `HOST:PORT` for each host of the peer URLs. */
+export function listAgentAddresses({ peerUrls, agentPort = DEFAULT_AGENT_PORT }: Contact): readonly string[] {
+  const addresses: string[] = [];
+  for (const url of peerUrls) {
+    const host = /^https?:\/\/(.+):\d+$/.exec(url)?.[1];
+    const address = `${host}:${agentPort}`;
+    if (host !== undefined && !addresses.includes(address)) addresses.push(address);
+  }
+  return addresses;
+}
+
+/** Drops all other fields. */
+export function toContact({ name, peerUrls, agentPort }: Contact): Contact {
+  return { name, peerUrls, agentPort };
+}

@@ -1,0 +1,26 @@
+/** Combines what a data directory's files say with what the agent remembers about them. Pure. */
+import type { AgentState } from "./agent-state.ts";
+import { findReplaced, hasLostWrites, toGeneration } from "./lineage.ts";
+import type { DataStatus, StoredData } from "./machine-status.ts";
+
+export function toDataStatus(stored: StoredData, { member, lineage }: AgentState): DataStatus {
+  // A damaged log may no longer name its member.
+  const isRemembered =
+    stored.memberId === undefined ? stored.folder === undefined : stored.memberId === member?.memberId;
+  const remembered = isRemembered ? member : undefined;
+  const clusterId = stored.clusterId ?? remembered?.clusterId;
+  const memberId = stored.memberId ?? remembered?.memberId;
+  const recorded = lineage?.clusterId === clusterId ? lineage : findReplaced(lineage, clusterId);
+  const hasLeft = remembered?.removal === "left" || lineage?.leftIds.some((id) => id === memberId) === true;
+  const state = stored.damage === undefined ? (remembered?.removal ?? "intact") : "damaged";
+  return {
+    ...stored,
+    clusterId,
+    memberId,
+    members: stored.members.length > 0 ? stored.members : (remembered?.members ?? []),
+    state: hasLeft ? "left" : state,
+    generation:
+      recorded?.generation ?? remembered?.generation ?? toGeneration(stored.contents?.revision ?? 0),
+    hasLostWrites: hasLostWrites(lineage, stored),
+  };
+}

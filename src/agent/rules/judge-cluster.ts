@@ -1,0 +1,38 @@
+/** Says how a cluster is, from the answers of its machines. `quorate status` prints the result, and doctor adds to it. Pure. */
+import type { MachineSurvey } from "./machine-survey.ts";
+import { checkCluster } from "./status/check-cluster.ts";
+import { checkMachine } from "./status/check-machine.ts";
+import { type TokenHints, viewCluster } from "./status/cluster-view.ts";
+import type { StatusFinding } from "./status/status-finding.ts";
+import { listRows, type StatusRow } from "./status/status-row.ts";
+
+/** Its texts quote other machines, so escape them before they reach a terminal. */
+export interface ClusterVerdict {
+  /** `degraded` if any finding is an error. */
+  readonly state: "healthy" | "degraded";
+  /** Undefined until the cluster has formed. */
+  readonly clusterId: string | undefined;
+  /** The wanted number of voters. */
+  readonly size: number | undefined;
+  readonly rows: readonly StatusRow[];
+  /** Errors come before warnings, and the cluster's come before a single machine's. */
+  readonly findings: readonly StatusFinding[];
+}
+
+/** @param hints Empty if the discovery service was not asked. */
+export function judgeCluster(survey: MachineSurvey, hints: TokenHints): ClusterVerdict {
+  const view = viewCluster(survey, hints);
+  const found = [
+    ...checkCluster(view, hints),
+    ...survey.machines.flatMap((machine) => checkMachine(machine, view)),
+  ];
+  const errors = found.filter(({ severity }) => severity === "error");
+  const warnings = found.filter(({ severity }) => severity === "warning");
+  return {
+    state: errors.length === 0 ? "healthy" : "degraded",
+    clusterId: view.clusterId,
+    size: view.size,
+    rows: listRows(view),
+    findings: [...errors, ...warnings],
+  };
+}

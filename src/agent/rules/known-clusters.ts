@@ -1,0 +1,184 @@
+/** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { OpenAttempt } from "./attempt.ts";
+import { toContact } from "./contact.ts";
+import { findReplaced, GENERATION_REVISIONS, type Lineage, type ReplacedCluster } from "./lineage.ts";
+import { comparePositions, EMPTY_LOG } from "./log-position.ts";
+import type { DataStatus } from "./machine-status.ts";
+import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
+import type { ReportHint } from "./recovery-request.ts";
+import { isComplete, type RecoverySource } from "./recovery-source.ts";
+import { findSilentMembers, hasDisk, type SilentMember } from "./silent-members.ts";
+
+/** The fence forgets the earliest addresses of a cluster beyond this number. */
+const CONTACTS_MAX = 32;
+
+export interface KnownCluster extends ReplacedCluster {
+  /**
+   * `live`: it may have served since the last recovery. `replaced`: an earlier recovery has dealt with it.
+   * `unborn`: its attempt has not committed, by the chosen machine's own word.
+   */
+  readonly state: "live" | "replaced" | "unborn";
+  /** The newest comes first. */
+  readonly sources: readonly RecoverySource[];
+  /** The members of a live cluster that did not answer. */
+  readonly silent: readonly SilentMember[];
+  /** The voters among those that could keep the cluster going, or recover it elsewhere. */
+  readonly decisive: readonly SilentMember[];
+}
+
+/** What the answers say about one cluster, apart from its sources. */
+interface Traces {
+  readonly disks: readonly DataStatus[];
+  /** The records of the recovery that made it. */
+  readonly lineages: readonly Lineage[];
+  readonly attempts: readonly OpenAttempt[];
+  /** The records of the recovery that replaced it. */
+  readonly ends: readonly ReplacedCluster[];
+  readonly report: ReportHint | undefined;
+}
+
+/** @param sources Without another cluster's backups. */
+export function listKnownClusters(
+  survey: MachineSurvey,
+  sources: readonly RecoverySource[],
+  report: ReportHint | undefined,
+): readonly KnownCluster[] {
+  const { machines } = survey;
+  // Data that was moved aside may be a foreign cluster's, so it does not introduce one.
+  const present = new Set(
+    [
+      ...machines.flatMap(({ data, lineage }) => [data, lineage]),
+      ...listOpenAttempts(machines),
+      ...sources.filter(({ backup }) => backup !== undefined),
+      report,
+    ].flatMap((each) => each?.clusterId ?? []),
+  );
+  const inherited = machines
+    .flatMap(({ lineage }) => lineage?.replaces ?? [])
+    .map(({ clusterId }) => clusterId);
+  return [...new Set([...present, ...inherited, ...(report?.replaces ?? [])])].map((clusterId) => {
+    const own = sources.filter((source) => source.clusterId === clusterId);
+    const sorted = own.toSorted((a, b) => comparePositions(b.lastEntry, a.lastEntry));
+    const isReplaced = inherited.includes(clusterId) || !present.has(clusterId);
+    return describeCluster(survey, clusterId, sorted, isReplaced, report);
+  });
+}
+
+/** The attempts that keep a machine frozen, and that no machine knows to have aborted. */
+export function listOpenAttempts(machines: readonly AnsweringMachine[]): readonly OpenAttempt[] {
+  const aborted = new Set(machines.flatMap((machine) => machine.aborted).map(({ id }) => id));
+  return machines.flatMap(({ attempts }) => attempts).filter(({ id }) => !aborted.has(id));
+}
+
+function describeCluster(
+  survey: MachineSurvey,
+  clusterId: string,
+  sources: readonly RecoverySource[],
+  isReplaced: boolean,
+  report: ReportHint | undefined,
+): KnownCluster {
+  const { machines } = survey;
+  const traces = findTraces(machines, clusterId, report);
+  const { attempts, ends } = traces;
+  const newest = sources.find(({ data }) => data !== undefined);
+  const isFinal = newest !== undefined && isComplete(newest, sources);
+  const stored = listMemberLists(newest?.data, isFinal, traces);
+  const lists = stored.length > 0 ? stored : attempts.map((attempt) => [toFirstMember(attempt)]);
+
+  const isUnborn = stored.length === 0 && sources.length === 0 && attempts.some(({ isOwn }) => isOwn);
+  const ownState = isUnborn ? "unborn" : "live";
+  const state = isReplaced ? "replaced" : ownState;
+  const checked = state === "live" ? lists.map((members) => checkList(survey, clusterId, members)) : [];
+  const silent = checked.flatMap((each) => each.silent);
+  const decisive = checked.flatMap((each) => each.decisive);
+
+  const holders = machines.filter(({ data }) => data?.clusterId === clusterId);
+  const contacts = [...ends.flatMap((end) => end.contacts), ...lists.flat(), ...holders].map(toContact);
+  return {
+    clusterId,
+    state,
+    sources,
+    ...findNewestState(sources, traces),
+    isFinal: isFinal || ends.some((end) => end.isFinal),
+    contacts: dropRepeats(contacts, (contact) => JSON.stringify(contact)).slice(-CONTACTS_MAX),
+    silent: dropRepeats(silent, identifyMember),
+    decisive: dropRepeats(decisive, identifyMember),
+  };
+}
+
+function findTraces(
+  machines: readonly AnsweringMachine[],
+  clusterId: string,
+  report: ReportHint | undefined,
+): Traces {
+  return {
+    disks: machines.flatMap(({ data }) => (data?.clusterId === clusterId ? [data] : [])),
+    lineages: machines.flatMap(({ lineage }) => (lineage?.clusterId === clusterId ? [lineage] : [])),
+    attempts: listOpenAttempts(machines).filter((attempt) => attempt.clusterId === clusterId),
+    ends: machines.flatMap(({ lineage }) => findReplaced(lineage, clusterId) ?? []),
+    report: report?.clusterId === clusterId ? report : undefined,
+  };
+}
+
+/** Without a majority's logs, nobody knows which list is the last one, so every list counts that may be newer. */
+function listMemberLists(
+  newest: DataStatus | undefined,
+  isFinal: boolean,
+  { disks, lineages, report }: Traces,
+): readonly (readonly ReportedMember[])[] {
+  const damaged = disks.filter(({ state }) => state === "damaged");
+  const witnesses = isFinal ? [newest] : [newest, ...damaged, ...lineages, report];
+  return witnesses.map((each) => each?.members ?? []).filter((members) => members.length > 0);
+}
+
+function findNewestState(
+  sources: readonly RecoverySource[],
+  { disks, lineages, attempts, ends }: Traces,
+): Pick<KnownCluster, "generation" | "lastEntry" | "revision"> {
+  // A recovery's record beats a generation that a member has only read in a report.
+  const recorded = [...ends, ...lineages, ...attempts];
+  const witnesses = recorded.length > 0 ? recorded : [...disks, ...sources];
+  const states = [...ends, ...sources];
+  const positions = states.map(({ lastEntry }) => lastEntry).toSorted(comparePositions);
+  const firstRevisions = attempts.map(({ generation }) => generation * GENERATION_REVISIONS);
+  return {
+    generation: Math.max(1, ...witnesses.map(({ generation }) => generation)),
+    lastEntry: positions.at(-1) ?? EMPTY_LOG,
+    revision: Math.max(0, ...states.map(({ revision }) => revision), ...firstRevisions),
+  };
+}
+
+/**
+ * Silent voters are harmless only if a majority records the attempt. Exactly half is not enough, because another operator
+ * could recover the other half. A machine that has lost its disk does not count, because it has also forgotten attempts.
+ */
+function checkList(
+  survey: MachineSurvey,
+  clusterId: string,
+  members: readonly ReportedMember[],
+): Pick<KnownCluster, "silent" | "decisive"> {
+  const silent = findSilentMembers(survey, { clusterId, members });
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const silentVoters = silent.filter(({ isLearner }) => !isLearner);
+  const recording = voters.filter(
+    ({ id }) => hasDisk(survey.machines, id) && !silent.some((each) => each.id === id),
+  );
+  // Voters that have never started cannot be that other half, since their recovery would have to name this one.
+  const mayTie = silentVoters.every(({ name }) => name === "");
+  const isSafe = mayTie ? recording.length >= voters.length / 2 : recording.length > voters.length / 2;
+  return { silent, decisive: isSafe ? [] : silentVoters };
+}
+
+/** If the attempt has committed, its chosen machine is a majority by itself. */
+function toFirstMember({ chosen }: OpenAttempt): ReportedMember {
+  return { ...chosen, id: "0", clientUrls: [], isLearner: false };
+}
+
+export function identifyMember({ label, peerUrls }: SilentMember): string {
+  return [label, ...peerUrls].join(" ");
+}
+
+export function dropRepeats<T>(all: readonly T[], identify: (each: T) => string): readonly T[] {
+  return [...new Map(all.map((each) => [identify(each), each])).values()];
+}

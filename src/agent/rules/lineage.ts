@@ -1,0 +1,65 @@
+/** The record of which clusters a recovered cluster has replaced. It is the fence that keeps their members down. Pure. */
+
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { Contact } from "./contact.ts";
+import { comparePositions, type LogPosition } from "./log-position.ts";
+
+/** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
+export const GENERATION_REVISIONS = 1e12;
+/** Revisions are exact up to generation 9,007. A report can be forged, so it must not be able to use them all up. */
+export const REPORTED_GENERATION_MAX = 4000;
+
+export interface Lineage {
+  readonly clusterId: string;
+  /** The last members that this machine has heard of. */
+  readonly members: readonly ReportedMember[];
+  readonly generation: number;
+  /** The wanted number of voters at the time of the recovery. */
+  readonly size: number;
+  /** Includes the clusters that earlier recoveries have replaced. */
+  readonly replaces: readonly ReplacedCluster[];
+  /** The members of those clusters that had left on purpose. Their machines stay out. */
+  readonly leftIds: readonly string[];
+}
+
+export interface ReplacedCluster {
+  readonly clusterId: string;
+  readonly generation: number;
+  /** The machines that the new cluster keeps calling. */
+  readonly contacts: readonly Contact[];
+  /** The newest state that the recovery has seen. */
+  readonly lastEntry: LogPosition;
+  readonly revision: number;
+  /** Whether a majority's logs were compared, so that no acknowledged write can lie beyond that state. */
+  readonly isFinal: boolean;
+}
+
+/** The part of `StoredData` that is compared with a lineage. */
+interface DataPosition {
+  readonly clusterId?: string | undefined;
+  readonly contents?: Pick<ReplacedCluster, "lastEntry" | "revision"> | undefined;
+}
+
+export function findReplaced(
+  lineage: Lineage | undefined,
+  clusterId: string | undefined,
+): ReplacedCluster | undefined {
+  return lineage?.replaces.find((each) => each.clusterId === clusterId);
+}
+
+export function isReplaced(lineage: Lineage | undefined, clusterId: string | undefined): boolean {
+  return findReplaced(lineage, clusterId) !== undefined;
+}
+
+/** Whether the data has applied writes that the recovery did not see. */
+export function hasLostWrites(lineage: Lineage | undefined, { clusterId, contents }: DataPosition): boolean {
+  const end = findReplaced(lineage, clusterId);
+  if (end === undefined || end.isFinal || contents === undefined) return false;
+  // An election adds entries without a write, and a database that catches up with its log raises only the revision.
+  return contents.revision > end.revision && comparePositions(contents.lastEntry, end.lastEntry) > 0;
+}
+
+/** The generation whose range of revisions holds this one. */
+export function toGeneration(revision: number): number {
+  return Math.max(1, Math.floor(revision / GENERATION_REVISIONS));
+}

@@ -1,0 +1,145 @@
+/** What an agent says about its machine. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
+import type { ErrorCode } from "#lib/error-codes.ts";
+import type { Problem } from "#lib/errors.ts";
+import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
+import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
+import type { Contact } from "./contact.ts";
+import type { Lineage } from "./lineage.ts";
+import type { LogPosition } from "./log-position.ts";
+
+/** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
+export interface MachineStatus extends Contact {
+  /** Random, and new for each process. It tells two addresses of one machine from two copies of one disk. */
+  readonly instance: string;
+  readonly activity: Activity;
+  /** Undefined if the machine has no data. */
+  readonly data?: DataStatus | undefined;
+  /** The data that the machine has moved aside. */
+  readonly aside: readonly DataStatus[];
+  /** Undefined unless the member's process runs. */
+  readonly member?: MemberStatus | undefined;
+  readonly faults: readonly MachineFault[];
+  /** The cluster's alarms, if the member has just been able to read them. */
+  readonly alarms?: readonly ReportedAlarm[] | undefined;
+  /** The machines that this one has heard from lately. */
+  readonly contacts: readonly Contact[];
+  /** The wanted number of voters, as far as this machine knows. */
+  readonly size?: number | undefined;
+
+  readonly lineage?: Lineage | undefined;
+  /** The highest generation that any attempt on this machine has had, or 0. */
+  readonly attemptedGeneration: number;
+  readonly attempts: readonly OpenAttempt[];
+  readonly aborted: readonly AbortedAttempt[];
+  /** The attempt that this agent is driving right now. */
+  readonly driving?: { readonly id: string; readonly step: AttemptStep } | undefined;
+  /** Only an inspection lists backups, and only if there is a location to list. */
+  readonly backups?: BackupListing | undefined;
+  /** Whether the machine has `--backup-to`. */
+  readonly takesBackups: boolean;
+
+  /** quorate's version. */
+  readonly version: string;
+  readonly freeBytes: number;
+  readonly time: number;
+}
+
+export interface Activity {
+  /** `failed` means that a recovered cluster's first member does not start. The agent keeps trying. */
+  readonly type: "starting" | "running" | "waiting" | "frozen" | "failed";
+  /** What the machine waits for. For `failed`, the last lines of the member's log. */
+  readonly reason?: string | undefined;
+}
+
+/** Something that does not work although the member may run. */
+export interface MachineFault extends Problem {
+  readonly kind: "report" | "healing" | "backup" | "port";
+  readonly code?: ErrorCode | undefined;
+}
+
+/** What the files of a data directory say. */
+export interface StoredData {
+  /** Why the data cannot be used, if it is damaged. */
+  readonly damage?: string | undefined;
+  /** The IDs are undefined only if the log is damaged or missing. */
+  readonly clusterId?: string | undefined;
+  readonly memberId?: string | undefined;
+  /** The members after every entry of the log, committed or not. Empty if they cannot be read. */
+  readonly members: readonly ReportedMember[];
+  /** Only an inspection reads this, and only from intact data. */
+  readonly contents?: DataContents | undefined;
+  /** The name of the `aside-…` folder. Undefined for the member's current data. */
+  readonly folder?: string | undefined;
+  /** The absolute path of the data directory, or of that folder. */
+  readonly path: string;
+}
+
+export interface DataContents {
+  /** The last entry of the log, committed or not. */
+  readonly lastEntry: LogPosition;
+  /** The database's revision. The log may hold later writes. */
+  readonly revision: number;
+  /** The size of the database, and of the entries that it has not applied. */
+  readonly bytes: number;
+  /** When the database was last changed. */
+  readonly writtenAt: number;
+  /** The members that `quorate leave` or a shrink has removed, as this database records them. */
+  readonly leftIds: readonly string[];
+}
+
+export interface DataStatus extends StoredData {
+  readonly state: "intact" | "damaged" | "removed" | "left";
+  readonly generation: number;
+  /** Whether a recovery has replaced this data's cluster without all the writes that are in it. */
+  readonly hasLostWrites: boolean;
+}
+
+/** What the agent reads from its own member. The optional fields are absent if the member does not reveal them. */
+export interface MemberStatus {
+  /** `starting` means that it serves no clients yet. etcd stays like that if it is restarted without a quorum. */
+  readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";
+  /** Why the role is unknown, such as a certificate that is rejected. */
+  readonly fault?: Problem | undefined;
+  /** The member's own list, from its peer port. */
+  readonly cluster?: ClusterMembers | undefined;
+  readonly version?: string | undefined;
+  readonly dbBytes?: number | undefined;
+  readonly revision?: number | undefined;
+  /** The index of the last log entry that it has applied. */
+  readonly appliedIndex?: number | undefined;
+  /** Counted since the member started, by the peer's ID. */
+  readonly traffic?:
+    | Readonly<Record<"receivedBytes" | "sendFailures", Readonly<Record<string, number>>>>
+    | undefined;
+  /** The member's certificate that expires first. */
+  readonly certificate?: { readonly file: string; readonly from: number; readonly until: number } | undefined;
+}
+
+export interface ClusterMembers {
+  readonly clusterId: string;
+  readonly members: readonly ReportedMember[];
+}
+
+export interface BackupListing {
+  /** The newest comes first. Backups that an attempt has found damaged are listed in `damaged` as well. */
+  readonly found: readonly ListedBackup[];
+  readonly damaged: readonly string[];
+  /** Why the location could not be listed. */
+  readonly problem?: string | undefined;
+}
+
+export interface ListedBackup {
+  readonly name: string;
+  readonly time: number;
+  readonly clusterId: string;
+  readonly generation: number;
+  readonly revision: number;
+  /** The backup has every write up to this entry. */
+  readonly lastEntry: LogPosition;
+  readonly bytes: number;
+}
+
+/** A member that follows a leader, or leads, was part of a quorum within the last two election timeouts. */
+export function hasLeader(member: MemberStatus | undefined): boolean {
+  return member?.role === "leader" || member?.role === "follower";
+}

@@ -1,0 +1,37 @@
+/** The answers of all machines at one moment, from which `quorate status` and a recovery draw their conclusions. Pure. */
+import type { MachineStatus } from "./machine-status.ts";
+
+export interface MachineSurvey {
+  /** Each machine that has answered appears once. They are sorted by name. */
+  readonly machines: readonly AnsweringMachine[];
+  /** By the agent's address. */
+  readonly failures: ReadonlyMap<string, ConnectionFailure>;
+  /** By peer URL. */
+  readonly peers: ReadonlyMap<string, PeerAnswer>;
+}
+
+export interface AnsweringMachine extends MachineStatus {
+  /** Where it has answered: `HOST:PORT`, or the path of the local socket. */
+  readonly address: string;
+  /** How far its clock is ahead of the asking machine's. */
+  readonly clockAheadMs: number;
+}
+
+export interface ConnectionFailure {
+  /** `certificate` means that one side rejects the other's. `stranger` is another program, or another token's agent. */
+  readonly type: "refused" | "timeout" | "certificate" | "stranger" | "error";
+  /** A few words for a person, such as `connection refused`. */
+  readonly text: string;
+}
+
+export type PeerAnswer =
+  | { readonly type: "member"; readonly clusterId: string }
+  /** It keeps the connection open but reveals nothing, as a paused member does. */
+  | { readonly type: "listening" }
+  | ConnectionFailure;
+
+/** Whether a member of this cluster may be running behind the answer. */
+export function mayBeMember(answer: PeerAnswer | undefined, clusterId: string): boolean {
+  if (answer?.type === "member") return answer.clusterId === clusterId;
+  return answer?.type === "listening" || answer?.type === "certificate";
+}

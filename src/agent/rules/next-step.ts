@@ -1,0 +1,119 @@
+/** The table that maps a machine's disk, its token and its peers' answers to its next step. Start reading here. Pure. */
+import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import type { Problem } from "#lib/errors.ts";
+import type { AgentState } from "./agent-state.ts";
+import { describeLeft, type RestartDecision } from "./decide-restart.ts";
+import { isReplaced, type Lineage } from "./lineage.ts";
+import type { ClusterMembers, DataStatus } from "./machine-status.ts";
+import type { ReportHint } from "./recovery-request.ts";
+
+export interface Situation {
+  readonly state: AgentState;
+  readonly data: DataStatus | undefined;
+  /** The newest report. No row lets it stop or hold back a member with intact data. */
+  readonly report: ReportHint | undefined;
+  /** The result of the last step. It is forgotten whenever the member stops. */
+  readonly peers: PeersVerdict | undefined;
+}
+
+export type PeersVerdict =
+  | RestartDecision
+  /** This machine is no founder, or its cluster already runs. */
+  | { readonly type: "founded" }
+  /** This machine is a founder, or has been added as a learner. */
+  | { readonly type: "new" | "existing"; readonly clusterId: string; readonly cluster: InitialCluster };
+
+export type Step =
+  /** Put the data of a committed recovery in place. */
+  | { readonly type: "install" }
+  /** Keep the member down until the chosen machine commits or aborts. */
+  | { readonly type: "freeze"; readonly reason: string }
+  /** Ask the peers whether the data may start. */
+  | { readonly type: "check" }
+  /** Register as a founder, or wait for the cluster's first report. */
+  | { readonly type: "bootstrap" }
+  | { readonly type: "join"; readonly target: JoinTarget }
+  /** With `initial`, any data is moved aside first. */
+  | { readonly type: "run"; readonly initial?: Extract<PeersVerdict, { cluster: InitialCluster }> }
+  | { readonly type: "wait"; readonly reason: string }
+  | ({ readonly type: "exit"; readonly code: ErrorCode } & Problem);
+
+export interface JoinTarget extends ClusterMembers {
+  readonly size: number;
+}
+
+/** The first row that matches decides. */
+export function chooseNextStep({ state, data, report, peers }: Situation): Step {
+  const { lineage, attempts, founding } = state;
+  if (founding === "install") return { type: "install" };
+
+  const attempt = attempts.at(-1);
+  if (attempt !== undefined)
+    return {
+      type: "freeze",
+      reason: `${attempt.chosen.name} is building a new cluster for \`quorate ${attempt.command}\``,
+    };
+
+  if ((peers?.type === "new" || peers?.type === "existing") && !isReplaced(lineage, peers.clusterId))
+    return { type: "run", initial: peers };
+
+  // Data that is too damaged to name its cluster counts as replaced.
+  if (
+    lineage !== undefined &&
+    data !== undefined &&
+    (data.clusterId === undefined || isReplaced(lineage, data.clusterId))
+  ) {
+    if (data.state === "left")
+      return { type: "exit", code: "member_removed", ...describeLeft(data.memberId) };
+    return { type: "join", target: followLineage(lineage, report) };
+  }
+
+  const target = chooseTarget(lineage, report);
+  if (data === undefined) {
+    const isFounded = lineage !== undefined || peers?.type === "founded";
+    return isFounded && target !== undefined ? { type: "join", target } : { type: "bootstrap" };
+  }
+
+  // The only member of a recovered cluster has no peers to ask.
+  if (founding === "start" && data.state === "intact") return { type: "run" };
+  if (peers?.type === "reject") return { ...peers, type: "exit" };
+  if (peers?.type === "wait") return peers;
+  // The peers cannot tell that damaged data is that of a member which has left, but the agent remembers it.
+  if (peers?.type === "rejoin" && data.state === "left")
+    return { type: "exit", code: "member_removed", ...describeLeft(data.memberId) };
+  if (peers?.type === "rejoin")
+    return target === undefined
+      ? { type: "wait", reason: `${peers.reason}, and the token does not say which cluster to join` }
+      : { type: "join", target };
+  if (peers?.type !== "start") return { type: "check" };
+  if (data.state === "intact") return { type: "run" };
+  // The agent stays, because a recovery may need this data.
+  return {
+    type: "wait",
+    reason: "this member was removed, and its cluster has no quorum or does not answer",
+  };
+}
+
+/** The cluster for a machine without usable data. A later recovery may have happened without this machine. */
+export function chooseTarget(
+  lineage: Lineage | undefined,
+  report: ReportHint | undefined,
+): JoinTarget | undefined {
+  if (lineage === undefined) return report;
+  const isLater =
+    report !== undefined && report.generation > lineage.generation && report.clusterId !== lineage.clusterId;
+  return isLater && !isReplaced(lineage, report.clusterId) ? report : followLineage(lineage, report);
+}
+
+/** A report of the same cluster adds a later resize and later members. */
+function followLineage({ clusterId, members, size }: Lineage, report: ReportHint | undefined): JoinTarget {
+  if (report?.clusterId !== clusterId) return { clusterId, members, size };
+  return { clusterId, members: [...members, ...report.members], size: report.size };
+}
+
+/** Whether the work on one step can go on although the table now gives the other. */
+export function isSameStep(a: Step, b: Step): boolean {
+  if (a.type !== "join" || b.type !== "join") return a.type === b.type;
+  return a.target.clusterId === b.target.clusterId;
+}

@@ -1,0 +1,65 @@
+/** Finds the members of a list for which no agent has answered. Silence is not death, so it also says which may still run. Pure. */
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { listAgentAddresses } from "./contact.ts";
+import { sharesUrl } from "./decide-join.ts";
+import type { ClusterMembers, DataStatus, MachineStatus } from "./machine-status.ts";
+import {
+  type ConnectionFailure,
+  type MachineSurvey,
+  mayBeMember,
+  type PeerAnswer,
+} from "./machine-survey.ts";
+
+export interface SilentMember extends ReportedMember {
+  /** The name, or else the ID. */
+  readonly label: string;
+  /** Undefined if another machine's agent has answered at its address. */
+  readonly agent: ConnectionFailure | undefined;
+  /** Undefined if another machine has its peer URL now. */
+  readonly peer: PeerAnswer | undefined;
+  /** Whether its peer port answers. Such a member is never gone. */
+  readonly mayRun: boolean;
+}
+
+export function findSilentMembers(
+  survey: MachineSurvey,
+  { clusterId, members }: ClusterMembers,
+): readonly SilentMember[] {
+  const { machines, failures, peers } = survey;
+  return members.flatMap((member) => {
+    const answers = member.peerUrls
+      .filter((url) => !machines.some(({ peerUrls }) => peerUrls.includes(url)))
+      .map((url) => peers.get(url));
+    const peer = answers.find((answer) => mayBeMember(answer, clusterId)) ?? answers[0];
+    const mayRun = mayBeMember(peer, clusterId);
+    const attempts = listAgentAddresses(member).map((address) => failures.get(address));
+    const agent = attempts.includes(undefined) ? undefined : attempts[0];
+    // The disk that has answered is only a copy if the member still runs at its listed address.
+    const hasOriginal = mayRun && peer?.type === "member" && agent !== undefined;
+    if (hasDisk(machines, member.id) && !hasOriginal) return [];
+    // The member's machine has answered, and says that it no longer has the data.
+    const isWiped = machines.some((each) => sharesUrl(each, member) && [each.name, ""].includes(member.name));
+    return isWiped ? [] : [{ ...member, label: member.name || member.id, agent, peer, mayRun }];
+  });
+}
+
+/** Whether any machine has this member's data, in whatever state. */
+export function hasDisk(machines: readonly MachineStatus[], memberId: string): boolean {
+  return machines.some((machine) => listData(machine).some((data) => data.memberId === memberId));
+}
+
+/** The current data comes first. */
+export function listData({ data, aside }: MachineStatus): readonly DataStatus[] {
+  return data === undefined ? aside : [data, ...aside];
+}
+
+/** Such as `agent: connection refused; peer port: answers`. */
+export function describeSilence({ agent, peer, mayRun }: SilentMember): string {
+  const other = "another machine answers";
+  const describePeer = (): string => {
+    if (peer === undefined) return other;
+    if (peer.type === "member") return mayRun ? "answers" : `belongs to cluster ${peer.clusterId}`;
+    return peer.type === "listening" ? "accepts connections" : peer.text;
+  };
+  return `agent: ${agent?.text ?? other}; peer port: ${describePeer()}`;
+}

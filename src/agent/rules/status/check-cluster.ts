@@ -1,0 +1,212 @@
+/** The findings that no single machine's answer shows. Pure. */
+import { toProblem } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { nameSource } from "../choose-source.ts";
+import { sharesUrl } from "../decide-join.ts";
+import { dropRepeats, listOpenAttempts } from "../known-clusters.ts";
+import { hasLeader } from "../machine-status.ts";
+import { describeSilence, type SilentMember } from "../silent-members.ts";
+import { type ClusterView, findMembership, hasInvalidCertificate, type TokenHints } from "./cluster-view.ts";
+import { createFinding, SEE_LOG, type StatusFinding } from "./status-finding.ts";
+
+const CERTIFICATE_ADVICE =
+  "renew any peer certificate that has expired; if the members have their own CA, give this command --peer-cacert, --peer-cert and --peer-key, or run it as root on a member with --data-dir";
+const NOSPACE_ADVICE =
+  "run `etcdctl compact REVISION`, `etcdctl defrag --cluster`, and then `etcdctl alarm disarm`";
+const CORRUPT_ADVICE =
+  "find the member that differs with `etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`";
+
+export function checkCluster(view: ClusterView, hints: TokenHints): readonly StatusFinding[] {
+  const found = [
+    // Each of these explains the later ones.
+    checkAnswers(view) ??
+      checkAttempts(view) ??
+      checkSplit(view) ??
+      checkFormed(view) ??
+      checkQuorum(view) ??
+      checkSize(view),
+    ...checkAlarms(view, hints),
+    ...view.members.map((member) => checkMember(member, view)),
+    checkService(hints),
+  ];
+  return found.filter((finding) => finding !== undefined);
+}
+
+function checkAnswers({ machines, failures }: ClusterView): StatusFinding | undefined {
+  if (machines.length > 0) return undefined;
+  const answers = [...failures].map(([address, { text }]) => `${address}: ${text}`).toSorted();
+  const isRejected = [...failures.values()].some(({ type }) => type === "certificate");
+  return createFinding(
+    "no-answer",
+    answers.length === 0
+      ? "no machine of this cluster is known"
+      : `no agent has answered (${answers.join("; ")})`,
+    isRejected
+      ? CERTIFICATE_ADVICE
+      : "start `quorate join` on the machines; if it runs, name them with --machine, or run this command on one of them",
+  );
+}
+
+function checkAttempts({ machines }: ClusterView): StatusFinding | undefined {
+  const attempts = listOpenAttempts(machines);
+  for (const { name, driving } of machines) {
+    if (driving === undefined) continue;
+    const command = attempts.find(({ id }) => id === driving.id)?.command ?? "recover";
+    const problem = `${name} is carrying out \`quorate ${command}\`, and is at the step "${driving.step}"`;
+    return createFinding("recovering", problem, "wait for it to finish");
+  }
+  const [attempt] = attempts;
+  if (attempt === undefined) return undefined;
+  const { chosen, command, clusterId } = attempt;
+  const frozen = machines
+    .filter((each) => each.attempts.length > 0)
+    .map(({ name }) => name)
+    .join(", ");
+  if (machines.some(({ lineage }) => lineage?.clusterId === clusterId))
+    return createFinding(
+      "recovering",
+      `${chosen.name} has built the new cluster, but the news has not reached ${frozen}`,
+      "wait a few seconds; if this lasts, check that the machines reach each other's agent ports",
+    );
+  return createFinding(
+    "frozen",
+    `\`quorate ${command}\` has stopped ${frozen}, and ${chosen.name} has neither finished it nor given it up`,
+    `start \`quorate join\` on ${chosen.name}; if that machine is gone or has a new address, run \`quorate ${command}\` again`,
+  );
+}
+
+function checkSplit({ machines, clusterId }: ClusterView): StatusFinding | undefined {
+  const serving = machines.filter(({ member, data }) => hasLeader(member) && data !== undefined);
+  if (serving.every(({ data }) => data?.clusterId === clusterId)) return undefined;
+  const own = machines.filter(({ data }) => data?.state === "intact" && data.clusterId === clusterId);
+  const sides = dropRepeats([...own, ...serving], ({ data }) => String(data?.clusterId));
+  const places = sides.map(({ name, data }) => `${name} is in cluster ${data?.clusterId}`);
+  const commands = sides.map(
+    (machine) => `\`quorate recover --from ${nameSource({ machine, data: machine.data }, machines)}\``,
+  );
+  return createFinding(
+    "split",
+    `the cluster has split: ${places.join(", and ")}`,
+    `stop the applications, and choose the side whose data to keep with ${commands.join(" or ")}`,
+  );
+}
+
+function checkFormed({ clusterId, machines, size }: ClusterView): StatusFinding | undefined {
+  if (clusterId !== undefined) return undefined;
+  const missing = (size ?? 0) - machines.length;
+  const advice =
+    missing > 0
+      ? `start \`quorate join\` on ${plural(missing, "more machine")}`
+      : "if this lasts, see the machines' logs";
+  return createFinding("not-formed", "the cluster has not formed yet", advice);
+}
+
+/** Advises a recovery only if too few voters can be running. A member that cannot be asked may still take writes. */
+function checkQuorum(view: ClusterView): StatusFinding | undefined {
+  const { machines, members, silent, serving } = view;
+  if (serving !== undefined) return undefined;
+  const rejected = [
+    ...machines.filter((machine) => findMembership(machine, view) && hasInvalidCertificate(machine)),
+    ...silent.filter(({ agent }) => agent?.type === "certificate"),
+  ];
+  if (rejected.length > 0)
+    return createFinding(
+      "quorum-unknown",
+      `invalid or rejected certificates (${rejected.map(({ name }) => name).join(", ")}) hide whether the cluster has a quorum`,
+      "correct the certificates first, because the members may still be taking writes",
+    );
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const down = voters.filter((voter) => !mayVote(voter, view));
+  if (down.length < voters.length / 2)
+    return createFinding(
+      "quorum-unknown",
+      "no member reports a leader, although a majority of the voters may be running",
+      "if this lasts, check that the members reach each other's peer URLs, and see their logs",
+    );
+  return createFinding(
+    "no-quorum",
+    `the cluster has no quorum without ${down.map(({ name, id }) => name || id).join(", ")}`,
+    "bring those members back with their data and their addresses; if that is impossible, run `quorate recover`",
+  );
+}
+
+/** A member at a new address cannot vote, because the others keep calling the old one. */
+function mayVote(voter: ReportedMember, view: ClusterView): boolean {
+  if (view.silent.some(({ id, mayRun }) => id === voter.id && mayRun)) return true;
+  return view.machines.some(
+    (machine) =>
+      findMembership(machine, view) === voter &&
+      sharesUrl(machine, voter) &&
+      (machine.member !== undefined || machine.activity.type === "starting"),
+  );
+}
+
+function checkSize(view: ClusterView): StatusFinding | undefined {
+  const { members, machines, size = 0 } = view;
+  const voters = members.filter(({ isLearner }) => !isLearner).length;
+  if (voters >= size) return undefined;
+  const joining = machines.filter(
+    (machine) => findMembership(machine, view)?.isLearner ?? machine.data?.state !== "left",
+  );
+  const missing = size - voters - joining.length;
+  return createFinding(
+    "vacancy",
+    `the cluster has ${voters} of its ${size} voters`,
+    missing > 0
+      ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate token resize\``
+      : `wait for ${joining.map(({ name }) => name).join(", ")} to join`,
+  );
+}
+
+function checkAlarms(
+  { machines, clusterId, members }: ClusterView,
+  { report }: TokenHints,
+): readonly StatusFinding[] {
+  const witness = machines.find(({ data, alarms }) => data?.clusterId === clusterId && alarms !== undefined);
+  // Without a quorum, the last report is the only record of them.
+  const reported = report?.clusterId === clusterId ? report?.health?.alarms : undefined;
+  return (witness?.alarms ?? reported ?? []).map(({ member, type }) => {
+    const name = members.find(({ id }) => id === member)?.name || `member ${member}`;
+    const problem = `${name} has raised the ${type} alarm, which blocks writes`;
+    return createFinding("alarm", problem, type === "NOSPACE" ? NOSPACE_ADVICE : CORRUPT_ADVICE);
+  });
+}
+
+function checkMember(member: ReportedMember, view: ClusterView): StatusFinding | undefined {
+  const machine = member.name || member.id;
+  const silent = view.silent.find(({ id }) => id === member.id);
+  if (silent !== undefined) return { ...explainSilence(silent, view), machine };
+  if (view.machines.some((each) => findMembership(each, view) === member)) return undefined;
+  const problem = `${machine} is a member, but its machine does not have that member's data`;
+  const advice = `the machine joins by itself while the cluster has a quorum; if it does not, ${SEE_LOG}`;
+  return { ...createFinding("data-missing", problem, advice), machine };
+}
+
+function explainSilence(member: SilentMember, { serving }: ClusterView): StatusFinding {
+  const { label, agent, mayRun } = member;
+  const answers = describeSilence(member);
+  if (agent?.type === "certificate")
+    return createFinding("certificate-rejected", `${label} cannot be asked (${answers})`, CERTIFICATE_ADVICE);
+  if (mayRun)
+    return createFinding(
+      "orphan",
+      `${label} seems to run, but its agent does not answer (${answers})`,
+      "restart `quorate join` on that machine; if it runs, open the agent's port in the firewall",
+    );
+  const replacement = serving === undefined ? "" : ", or on a new machine to replace it";
+  return createFinding(
+    "silent",
+    `${label} does not answer (${answers})`,
+    `check the network, and start \`quorate join\` on that machine${replacement}`,
+  );
+}
+
+function checkService({ error }: TokenHints): StatusFinding | undefined {
+  if (error === undefined) return undefined;
+  const {
+    problem,
+    advice = "check the service; the members run without it, but new machines need it to join",
+  } = toProblem(error);
+  return createFinding("service-down", `cannot read the token at the discovery service: ${problem}`, advice);
+}

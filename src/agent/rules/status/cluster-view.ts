@@ -1,0 +1,77 @@
+/** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
+import type { Report, ReportedMember } from "#wire/signed/messages.ts";
+import { isReplaced } from "../lineage.ts";
+import { type ClusterMembers, hasLeader, type MachineStatus } from "../machine-status.ts";
+import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
+import { findSilentMembers, type SilentMember } from "../silent-members.ts";
+
+export interface TokenHints {
+  readonly report?: Pick<Report, "clusterId" | "members" | "health"> | undefined;
+  readonly size?: number | undefined;
+  /** Why the token could not be read. */
+  readonly error?: Error | undefined;
+}
+
+export interface ClusterView extends MachineSurvey {
+  readonly clusterId: string | undefined;
+  readonly members: readonly ReportedMember[];
+  readonly silent: readonly SilentMember[];
+  readonly size: number | undefined;
+  /** The best-informed machine of this cluster that has a leader. If there is one, the cluster has a quorum. */
+  readonly serving: AnsweringMachine | undefined;
+}
+
+export function viewCluster(survey: MachineSurvey, { report, size }: TokenHints): ClusterView {
+  const machines = survey.machines.toSorted(compareKnowledge);
+  const lists = [...machines.map(getOwnCluster), ...machines.map(({ lineage }) => lineage), report];
+  const cluster = lists.find(
+    (list) =>
+      list !== undefined &&
+      list.members.length > 0 &&
+      !machines.some(({ lineage }) => isReplaced(lineage, list.clusterId)),
+  );
+  return {
+    ...survey,
+    clusterId: cluster?.clusterId,
+    members: cluster?.members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })) ?? [],
+    silent: cluster === undefined ? [] : findSilentMembers(survey, cluster),
+    // Agents learn of a resize later than the token does, but a token learns of a recovery later than the agents do.
+    size:
+      report?.clusterId === cluster?.clusterId ? (size ?? machines[0]?.size) : (machines[0]?.size ?? size),
+    serving: machines.find(
+      (each) => hasLeader(each.member) && getOwnCluster(each)?.clusterId === cluster?.clusterId,
+    ),
+  };
+}
+
+/** The running member's list is newer than the one that the agent read from the disk. */
+export function getOwnCluster({ member, data }: MachineStatus): ClusterMembers | undefined {
+  if (member?.cluster !== undefined) return member.cluster;
+  return data?.clusterId === undefined ? undefined : { clusterId: data.clusterId, members: data.members };
+}
+
+/** The entry of the member list whose data the machine has. */
+export function findMembership(
+  { data }: MachineStatus,
+  { clusterId, members }: ClusterView,
+): ReportedMember | undefined {
+  return members.find(({ id }) => id === data?.memberId && clusterId === data.clusterId);
+}
+
+/** Whether the member's certificate is outside its dates, by its own machine's clock. */
+export function hasInvalidCertificate({ member, time }: MachineStatus): boolean {
+  const certificate = member?.certificate;
+  return certificate !== undefined && (time > certificate.until || time < certificate.from);
+}
+
+function compareKnowledge(a: MachineStatus, b: MachineStatus): number {
+  const compare = (measure: (machine: MachineStatus) => number | boolean): number =>
+    Number(measure(b)) - Number(measure(a));
+  return (
+    compare(({ member }) => hasLeader(member)) ||
+    compare(({ member }) => member?.role === "leader") ||
+    compare(({ data }) => data?.state === "intact") ||
+    compare(({ data }) => data?.generation ?? 0) ||
+    compare(({ member }) => member?.appliedIndex ?? 0)
+  );
+}

@@ -1,0 +1,53 @@
+/** One thing that is wrong with a cluster. Pure. */
+
+/** An error makes the cluster degraded. Scripts see the codes in `quorate status --json`. */
+const SEVERITIES = {
+  "no-answer": "error",
+  "not-formed": "error",
+  split: "error",
+  recovering: "error",
+  frozen: "error",
+  "no-quorum": "error",
+  "quorum-unknown": "error",
+  alarm: "error",
+  vacancy: "error",
+  silent: "error",
+  orphan: "error",
+  "certificate-rejected": "error",
+  "certificate-expired": "error",
+  "data-missing": "error",
+  "data-damaged": "error",
+  "start-failed": "error",
+  "member-down": "error",
+  "no-leader": "error",
+  "health-unknown": "error",
+  "lost-writes": "error",
+  "cannot-report": "error",
+  "backup-failed": "error",
+  "port-closed": "error",
+  "cannot-heal": "warning",
+  "certificate-expiring": "warning",
+  removed: "warning",
+  left: "warning",
+  "other-cluster": "warning",
+  "wrong-clock": "warning",
+  "low-disk": "warning",
+  "service-down": "warning",
+} as const;
+
+export type StatusCode = keyof typeof SEVERITIES;
+
+export interface StatusFinding {
+  readonly code: StatusCode;
+  readonly severity: "error" | "warning";
+  /** The name of the machine. Absent if the finding is about the whole cluster. */
+  readonly machine?: string;
+  readonly problem: string;
+  readonly advice: string;
+}
+
+export const SEE_LOG = "see the log of `quorate join` on that machine";
+
+export function createFinding(code: StatusCode, problem: string, advice: string): StatusFinding {
+  return { code, severity: SEVERITIES[code], problem, advice };
+}

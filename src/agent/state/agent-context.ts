@@ -1,0 +1,26 @@
+/** What the supervisor shares with the work that runs beside its member. */
+import type { Machine } from "../ports/machine.ts";
+import type { AskAgent } from "../ports/network.ts";
+import type { Lineage } from "../rules/lineage.ts";
+import type { MachineFault, MachineStatus } from "../rules/machine-status.ts";
+import type { TokenReader } from "../token/token-reader.ts";
+
+export interface AgentContext {
+  readonly machine: Machine;
+  readonly token: TokenReader;
+  /** For this machine's own member, it answers without the network. */
+  readonly askAgent: AskAgent;
+  /** The lineage of the member's cluster, if a recovery has founded that cluster. */
+  readonly lineage: () => Lineage | undefined;
+  /** The generation of the member's cluster. Undefined until a lineage or a report has named it. */
+  readonly generation: () => number | undefined;
+  /** The other members' present peer URLs, once the cluster has called this machine and lists its member elsewhere. */
+  readonly introducedUrls: readonly string[] | undefined;
+  /** The upkeep keeps this current for the machine's status. */
+  alarms: MachineStatus["alarms"];
+  /** Shows a lasting failure in the machine's status, or clears it. One of the kind `report` is also announced. */
+  readonly setFault: (kind: MachineFault["kind"], fault: Omit<MachineFault, "kind"> | undefined) => void;
+}
+
+/** Promotes the member, reports and backs up, from the member's start until the signal aborts. Never rejects. */
+export type Upkeep = (context: AgentContext, signal: AbortSignal) => Promise<void>;

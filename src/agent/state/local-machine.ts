@@ -1,0 +1,246 @@
+/** Everything that an agent knows about its own machine, and the status that it gives to others. */
+import { isExpected } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { InspectionQuery } from "../ports/agent-api.ts";
+import type { Machine } from "../ports/machine.ts";
+import type { MemberProcess } from "../ports/member-program.ts";
+import type { AskAgent } from "../ports/network.ts";
+import { rememberMember } from "../rules/agent-state.ts";
+import { listAgentAddresses, toContact } from "../rules/contact.ts";
+import { toDataStatus } from "../rules/data-status.ts";
+import { sharesUrl } from "../rules/decide-join.ts";
+import { isReplaced } from "../rules/lineage.ts";
+import {
+  type Activity,
+  type BackupListing,
+  type ClusterMembers,
+  type DataStatus,
+  hasLeader,
+  type MachineFault,
+  type MachineStatus,
+  type MemberStatus,
+  type StoredData,
+} from "../rules/machine-status.ts";
+import type { TokenReader } from "../token/token-reader.ts";
+import { AddressBook } from "./address-book.ts";
+import type { AgentContext } from "./agent-context.ts";
+import { StateStore } from "./state-store.ts";
+
+/** Beyond this number, the backups that were found damaged first are offered again. */
+const DAMAGED_MAX = 64;
+
+export class LocalMachine implements AgentContext {
+  readonly machine: Machine;
+  readonly token: TokenReader;
+  readonly store: StateStore;
+  readonly addresses: AddressBook;
+  activity: Activity = { type: "starting" };
+  driving: MachineStatus["driving"];
+  alarms: MachineStatus["alarms"];
+  introducedUrls: AgentContext["introducedUrls"];
+  readonly #signal: AbortSignal;
+  readonly #faults = new Map<MachineFault["kind"], MachineFault>();
+  #stored: StoredData | undefined;
+  #aside: readonly StoredData[] = [];
+  #process: MemberProcess | undefined;
+  #member: MemberStatus | undefined;
+  #reading: Promise<void> | undefined;
+  #listing:
+    | { readonly origin: string; readonly backups: Omit<BackupListing, "damaged"> | undefined }
+    | undefined;
+  #damagedBackups: readonly string[] = [];
+
+  /** Reads the disk, and writes nothing. @throws the errors of `Disk`. */
+  constructor(machine: Machine, token: TokenReader, signal: AbortSignal) {
+    this.machine = machine;
+    this.token = token;
+    this.store = new StateStore(machine);
+    this.addresses = new AddressBook(machine, this.store, token);
+    this.#signal = signal;
+    // An installation that was cut short leaves parts of two data directories.
+    if (this.store.current.founding !== "install") this.readData();
+  }
+
+  get data(): DataStatus | undefined {
+    return this.#stored && toDataStatus(this.#stored, this.store.current);
+  }
+
+  /** The member's cluster, if the member had a leader when it was last asked. */
+  get serving(): ClusterMembers | undefined {
+    return hasLeader(this.#member) ? this.#member?.cluster : undefined;
+  }
+
+  readonly lineage: AgentContext["lineage"] = () => {
+    const { lineage } = this.store.current;
+    return lineage?.clusterId === this.#identify()?.clusterId ? lineage : undefined;
+  };
+
+  readonly generation: AgentContext["generation"] = () => {
+    const { member } = this.store.current;
+    return (
+      this.lineage()?.generation ??
+      (member?.memberId === this.#identify()?.memberId ? member?.generation : undefined)
+    );
+  };
+
+  readonly setFault: AgentContext["setFault"] = (kind, fault) => {
+    if (fault === undefined) this.#faults.delete(kind);
+    else this.#faults.set(kind, { kind, code: fault.code, problem: fault.problem, advice: fault.advice });
+  };
+
+  readonly askAgent: AskAgent = (member) => {
+    const memberId = formatId(member.id);
+    // While this machine's member is down, the same ID at another address is the original of a copied disk.
+    if (this.#process !== undefined && this.#identify()?.memberId === memberId) return this.readStatus();
+    return this.askOtherAgent(member);
+  };
+
+  /** Asks at the member's own addresses, even if this machine runs a member with the same ID. */
+  readonly askOtherAgent: AskAgent = async (member) => {
+    const { agents, contact } = this.machine;
+    const memberId = formatId(member.id);
+    if (sharesUrl(member, contact)) return undefined;
+    const ask = async (address: string): Promise<MachineStatus> => {
+      const status = await agents.connect(address, this.#signal).status();
+      if (status.data?.memberId !== memberId) throw new Error(`${address} has another member`);
+      return status;
+    };
+    const addresses = listAgentAddresses(this.addresses.withPort({ name: "", peerUrls: member.peerUrls }));
+    return Promise.any(addresses.map(ask)).catch(() => undefined);
+  };
+
+  /** Call it whenever the data has changed while no member runs. @throws the errors of `Disk`. */
+  readData(): void {
+    this.#stored = this.machine.disk.readData();
+  }
+
+  /** Reads all of the stopped member's data, which finds damage that `readData` misses. */
+  async inspectData(signal: AbortSignal): Promise<void> {
+    const before = this.#stored;
+    const found = await this.machine.disk.inspectData(signal);
+    if (this.#stored === before) this.#stored = found;
+  }
+
+  /** Looks for writes that a recovery has missed. That costs nothing on a machine without such data. */
+  async inspectOldData(): Promise<void> {
+    this.#aside = await this.machine.disk.inspectAside(this.#signal);
+    const { clusterId, contents, damage } = this.#stored ?? {};
+    const isUnread = this.#process === undefined && contents === undefined && damage === undefined;
+    if (isUnread && isReplaced(this.store.current.lineage, clusterId)) await this.inspectData(this.#signal);
+  }
+
+  setProcess(process: MemberProcess | undefined): void {
+    this.#process = process;
+    this.alarms = undefined;
+    this.introducedUrls = undefined;
+    this.#member = process && { role: "starting" };
+    this.#stored &&= { ...this.#stored, contents: undefined };
+    for (const kind of ["report", "healing", "backup"] as const) this.#faults.delete(kind);
+  }
+
+  markBackupDamaged(name: string): void {
+    this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
+  }
+
+  /** Asks the member first. Callers that ask at the same time share the answer. */
+  async readStatus(): Promise<MachineStatus> {
+    this.#reading ??= this.#readMember().finally(() => (this.#reading = undefined));
+    await this.#reading;
+    return this.#describe(this.#stored);
+  }
+
+  /** Implements `AgentApi.inspect`. */
+  async inspect(query: InspectionQuery): Promise<MachineStatus> {
+    const { disk } = this.machine;
+    const [backups, aside, { member, found }] = await Promise.all([
+      this.#listBackups(query),
+      disk.inspectAside(this.#signal),
+      this.#inspectUnlessServing(),
+    ]);
+    this.#aside = aside;
+    // The data may have been replaced during the inspection.
+    const isCurrent =
+      found !== undefined && (found.memberId ?? this.#stored?.memberId) === this.#stored?.memberId;
+    return { ...this.#describe(isCurrent ? found : this.#stored), member, backups };
+  }
+
+  /** The files of a member that has a leader change too quickly to be read. */
+  async #inspectUnlessServing(): Promise<{
+    member: MemberStatus | undefined;
+    found?: StoredData | undefined;
+  }> {
+    const { member } = await this.readStatus();
+    if (hasLeader(member)) return { member };
+    const found = await this.machine.disk.inspectData(this.#signal);
+    return { member: this.#member, found };
+  }
+
+  async #listBackups({ origin, reusesListing }: InspectionQuery): Promise<BackupListing | undefined> {
+    const key = `${origin?.location} ${origin?.keys?.token}`;
+    if (!reusesListing || this.#listing?.origin !== key) {
+      const backups = await this.machine.disk.listBackups(origin, this.#signal).then(
+        (found) => found && { found },
+        (error: unknown) => {
+          if (!isExpected(error)) throw error;
+          return { found: [], problem: error.message };
+        },
+      );
+      this.#listing = { origin: key, backups };
+    }
+    const { backups } = this.#listing;
+    return backups && { ...backups, damaged: this.#damagedBackups };
+  }
+
+  async #readMember(): Promise<void> {
+    const process = this.#process;
+    const status = await process?.readStatus();
+    if (status === undefined || process !== this.#process) return;
+    const stored = this.#identify();
+    const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
+    this.#member = { ...status, cluster: status.cluster && { ...status.cluster, members } };
+    if (stored?.clusterId === undefined || stored.memberId === undefined || members.length === 0) return;
+    // A member that is still replaying its log lists the members of an earlier time.
+    if (hasLeader(status) || stored.members.length === 0) this.#stored = { ...stored, members };
+    const seen = { clusterId: stored.clusterId, memberId: stored.memberId, members };
+    if (hasLeader(status)) this.store.remember((state) => rememberMember(state, seen, this.token.report));
+  }
+
+  /** A new member creates its data some time after its start. */
+  #identify(): StoredData | undefined {
+    const { disk } = this.machine;
+    if (this.#process === undefined || this.#stored !== undefined) return this.#stored;
+    this.#stored = disk.readIdentity();
+    if (this.#stored !== undefined) disk.mark.remove();
+    return this.#stored;
+  }
+
+  #describe(stored: StoredData | undefined): MachineStatus {
+    const { contact, instance, version, disk, policy } = this.machine;
+    const clock = this.machine.clock(this.#signal);
+    const state = this.store.current;
+    const { lineage, attempts, aborted, attemptedGeneration } = state;
+    const data = stored && toDataStatus(stored, state);
+    const isTokenBehind = isReplaced(lineage, this.token.report?.clusterId);
+    return {
+      ...toContact(contact),
+      instance,
+      activity: this.activity,
+      data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
+      aside: this.#aside.map((each) => toDataStatus(each, state)),
+      member: this.#member,
+      faults: [...this.#faults.values()],
+      alarms: hasLeader(this.#member) ? this.alarms : undefined,
+      contacts: this.addresses.listCallers(clock.now()),
+      size: (isTokenBehind ? undefined : this.token.size) ?? lineage?.size,
+      lineage,
+      attemptedGeneration,
+      attempts,
+      aborted,
+      driving: this.driving,
+      takesBackups: policy.takesBackups,
+      version,
+      freeBytes: disk.freeBytes(),
+      time: clock.date(),
+    };
+  }
+}

@@ -1,0 +1,387 @@
+/**
+ * The owner of a machine's member and data. It performs the step that rules/next-step.ts chooses, interrupts it when the
+ * table gives another, and answers at the agent's port. The simulator runs this class with its own machine.
+ */
+
+import { setMaxListeners } from "node:events";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { must } from "#lib/assert.ts";
+import { isExpected, RefusedError } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { checkRestart } from "./membership/check-restart.ts";
+import { findMovedPeers } from "./membership/find-moved-peers.ts";
+import { joinCluster, type Start } from "./membership/join-cluster.ts";
+import { openFounding } from "./membership/open-founding.ts";
+import type { AgentApi, InspectionQuery } from "./ports/agent-api.ts";
+import type { Machine } from "./ports/machine.ts";
+import type { MemberExit } from "./ports/member-program.ts";
+import { AttemptDriver } from "./recovery/attempt-driver.ts";
+import { Greeter } from "./recovery/greeter.ts";
+import { abortAfterRestart, EMPTY_STATE, type Greeting, recordAttempt } from "./rules/agent-state.ts";
+import type { Attempt } from "./rules/attempt.ts";
+import { isMovedLearner, type RestartDecision, START } from "./rules/decide-restart.ts";
+import type { MachineStatus } from "./rules/machine-status.ts";
+import {
+  chooseNextStep,
+  isSameStep,
+  type JoinTarget,
+  type PeersVerdict,
+  type Step,
+} from "./rules/next-step.ts";
+import type { RecoveryOrder } from "./rules/recovery-request.ts";
+import type { AgentContext, Upkeep } from "./state/agent-context.ts";
+import { LocalMachine } from "./state/local-machine.ts";
+import { untilAborted } from "./support/until-aborted.ts";
+import { type JoinLogger, type WaitLog, waitLog } from "./support/wait-log.ts";
+import { withScope } from "./support/with-scope.ts";
+import type { TokenReader } from "./token/token-reader.ts";
+import { watchMachine } from "./watch-machine.ts";
+
+/** The pause before a step that could not go on is tried again. */
+const RETRY_MS = 5000;
+/** Before a start and before an exit, the other agents get this long to answer. */
+const GREETING_MS = 2000;
+const FREEZE_POLL_MS = 25;
+/** Higher exit codes stand for signals. */
+const SIGNAL_CODES = 128;
+
+/** How the agent ends: with its member's exit code, or because the cluster does not need it. */
+export type Outcome = { readonly type: "exit"; readonly code: number } | Extract<Start, { type: "full" }>;
+
+/** A verdict leads to the next step. Undefined means to begin again from the disk. */
+type StepResult = Outcome | PeersVerdict | undefined;
+
+export class Supervisor implements AgentApi {
+  readonly setFault: AgentContext["setFault"];
+  readonly #machine: Machine;
+  readonly #local: LocalMachine;
+  readonly #greeter: Greeter;
+  readonly #upkeep: Upkeep;
+  readonly #life = new AbortController();
+  /** Shows each reason to wait in the machine's status. */
+  readonly #joinLogger: JoinLogger;
+  readonly #wait: WaitLog;
+  #peers: PeersVerdict | undefined;
+  #current: { readonly step: Step; readonly interrupt: () => void } | undefined;
+  #driver: AttemptDriver | undefined;
+  #driving: Promise<void> = Promise.resolve();
+  readonly #stopping = new AbortController();
+
+  /** No other agent or member may be using the disk. @throws the errors of `Disk`. */
+  constructor(machine: Machine, token: TokenReader, upkeep: Upkeep) {
+    const { signal } = this.#life;
+    setMaxListeners(0, signal);
+    const local = new LocalMachine(machine, token, signal);
+    this.#machine = machine;
+    this.#local = local;
+    this.#greeter = new Greeter(local, signal);
+    this.#upkeep = upkeep;
+    this.setFault = local.setFault;
+    this.#joinLogger = {
+      info: (msg, fields) => machine.logger.info(msg, fields),
+      onWait: (reason) => (local.activity = { type: "waiting", reason }),
+    };
+    this.#wait = waitLog(this.#joinLogger, machine.clock(signal).now);
+    this.#resume();
+    local.store.onChange = () => this.#review();
+    token.onChange = () => this.#review();
+  }
+
+  /** Runs until the member ends, or until the signal has shut it down. @throws RefusedError, EnvironmentError */
+  async run(stop: AbortSignal): Promise<Outcome> {
+    void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), this.#life.signal);
+    try {
+      while (!stop.aborted) {
+        const result = await this.#takeStep(stop);
+        if (result?.type === "exit" || result?.type === "full") return result;
+        this.#peers = result;
+      }
+      return { type: "exit", code: 0 };
+    } finally {
+      this.#stopping.abort(
+        new RefusedError("not_running", `the agent of ${this.#machine.contact.name} is stopping`),
+      );
+      const wasDriving = this.#local.driving !== undefined;
+      await this.#driving;
+      // The others would stay frozen until this machine is back.
+      if (wasDriving) await this.#greetPeers(this.#life.signal);
+      this.#life.abort(this.#stopping.signal.reason);
+    }
+  }
+
+  status(): Promise<MachineStatus> {
+    return this.#local.readStatus();
+  }
+
+  inspect(query: InspectionQuery): Promise<MachineStatus> {
+    return this.#local.inspect(query);
+  }
+
+  greet(greeting: Greeting): Promise<Greeting> {
+    return Promise.resolve(this.#greeter.answer(greeting));
+  }
+
+  async freeze(attempt: Attempt): Promise<void> {
+    const { store } = this.#local;
+    const { signal } = this.#stopping;
+    signal.throwIfAborted();
+    store.update((state) => recordAttempt(state, { ...attempt, isOwn: false }));
+    this.#review();
+    // If the attempt ends meanwhile, its driver notices that when it asks again.
+    const isOpen = (): boolean => store.current.attempts.some(({ id }) => id === attempt.id);
+    while (this.#current?.step.type !== "freeze" && isOpen())
+      await this.#machine.clock(signal).sleep(FREEZE_POLL_MS);
+  }
+
+  // oxlint-disable-next-line require-await -- an exception must reject the promise
+  async recover(order: RecoveryOrder): Promise<void> {
+    this.#stopping.signal.throwIfAborted();
+    const previous = this.#driver;
+    if (previous?.attempt.id === order.id) return;
+    const driver = new AttemptDriver(this.#local, this, order);
+    // The record is reviewed at once, and must not stop this machine's member yet.
+    this.#driver = driver;
+    try {
+      driver.record();
+    } catch (error) {
+      this.#driver = previous;
+      throw error;
+    }
+    previous?.cancel();
+    this.#greeter.setParticipants(order.machines);
+    // Two drivers must not use the staging folder at the same time.
+    this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
+  }
+
+  /** Cleans up after the last process. */
+  #resume(): void {
+    const { store, data, token } = this.#local;
+    const { contact, disk, logger } = this.#machine;
+    if (store.current.founding === "install") return;
+    // An emptied machine with another join URL owes nothing to its former cluster.
+    const isReused = data === undefined && (store.current.token ?? token.name) !== token.name;
+    store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
+    try {
+      disk.discard();
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      logger.warn("cannot remove the data that a recovery has staged", { error });
+    }
+  }
+
+  #chooseStep(): Step {
+    const { store, data, token } = this.#local;
+    const sparedId = this.#driver?.sparesOwnMember ? this.#driver.attempt.id : undefined;
+    const state = { ...store.current, attempts: store.current.attempts.filter(({ id }) => id !== sparedId) };
+    return chooseNextStep({ state, data, report: token.report, peers: this.#peers });
+  }
+
+  /** Follows every change of the disk's state or of the token. */
+  #review(): void {
+    if (this.#driver?.isOpen === false) this.#driver.cancel();
+    if (this.#current !== undefined && !isSameStep(this.#current.step, this.#chooseStep()))
+      this.#current.interrupt();
+    void this.#greeter.callAll();
+  }
+
+  #takeStep(stop: AbortSignal): Promise<StepResult> {
+    const step = this.#chooseStep();
+    // The table must keep giving this step for as long as the member runs.
+    if (step.type === "run") this.#peers ??= START;
+    const peers = this.#peers;
+    return withScope(stop, async (signal, interrupt) => {
+      this.#current = { step, interrupt };
+      try {
+        const result = await this.#perform(step, signal, stop);
+        // A step that was interrupted has seen its requests fail, so its result proves nothing.
+        if (!signal.aborted || (stop.aborted && result?.type === "exit")) return result;
+      } catch (error) {
+        // A member that could not be stopped must not be taken for frozen.
+        if (!signal.aborted || (step.type === "run" && error !== signal.reason)) throw error;
+      } finally {
+        this.#current = undefined;
+      }
+      return this.#peers === peers ? undefined : this.#peers;
+    });
+  }
+
+  async #perform(step: Step, signal: AbortSignal, stop: AbortSignal): Promise<StepResult> {
+    const local = this.#local;
+    const { disk, logger } = this.#machine;
+    switch (step.type) {
+      case "install":
+        disk.install();
+        local.readData();
+        local.store.update((state) => ({ ...state, founding: "start" }));
+        return undefined;
+      case "freeze":
+        logger.warn("this machine is frozen for a recovery", { reason: step.reason });
+        local.activity = { type: "frozen", reason: step.reason };
+        return untilAborted(new Promise<never>(() => {}), signal).finally(
+          () => (local.activity = { type: "starting" }),
+        );
+      case "check": {
+        const [decision] = await Promise.all([this.#check(false, signal), this.#greetPeers(signal)]);
+        return decision;
+      }
+      case "bootstrap":
+        return this.#bootstrap(signal);
+      case "join":
+        return this.#join(step.target, signal);
+      case "run":
+        return this.#runMember(step, signal, stop);
+      case "wait":
+        return this.#pause(step.reason, signal);
+      case "exit":
+        throw new RefusedError(step.code, `cannot start from ${local.data?.path}: ${step.problem}`, {
+          advice: step.advice,
+        });
+      default:
+        return step satisfies never;
+    }
+  }
+
+  async #pause(reason: string, signal: AbortSignal): Promise<undefined> {
+    this.#wait(reason);
+    await this.#machine.clock(signal).sleep(RETRY_MS);
+    return undefined;
+  }
+
+  #greetPeers(signal: AbortSignal): Promise<void> {
+    return Promise.race([this.#greeter.callAll(), this.#machine.clock(signal).sleep(GREETING_MS)]);
+  }
+
+  /** Remembers a removal, because the cluster may have no quorum when the question comes up again. */
+  async #check(isDry: boolean, signal: AbortSignal): Promise<RestartDecision> {
+    const data = must(this.#local.data, () => "only data is checked");
+    const decision = await checkRestart(
+      this.#local,
+      { data, introduction: this.#greeter.introduction, isDry },
+      signal,
+    );
+    signal.throwIfAborted();
+    const { clusterId, memberId, members, generation } = data;
+    const removal = "removal" in decision ? decision.removal : undefined;
+    if (removal !== undefined && clusterId !== undefined && memberId !== undefined)
+      this.#local.store.remember((state) => ({
+        ...state,
+        member: { clusterId, memberId, members, generation, removal },
+      }));
+    return decision;
+  }
+
+  /** A member whose own peers are all gone learns only from a call where they are, that it was removed, or that its data is foreign. */
+  async #checkIntroduction(): Promise<void> {
+    const current = this.#current;
+    const { introduction } = this.#greeter;
+    if (introduction === undefined || current?.step.type !== "run") return;
+    const own = introduction.members.find(({ id }) => id === this.#local.data?.memberId);
+    // It has no vote, so it can stop for the check, which would otherwise take it for its own copy.
+    if (isMovedLearner(own, this.#machine.contact)) return current.interrupt();
+    const decision = await this.#check(true, this.#life.signal);
+    // The copy that such a check finds is the running member itself.
+    const mayRun = decision.type === "start" || (decision.type === "reject" && decision.code === "id_taken");
+    if (mayRun) {
+      this.#greeter.introduction = undefined;
+      const urls = await findMovedPeers(this.#local, introduction, this.#life.signal);
+      if (this.#current === current) this.#local.introducedUrls = urls;
+      return;
+    }
+    if (this.#current !== current || this.#local.serving !== undefined) return;
+    this.#peers = decision;
+    this.#review();
+  }
+
+  async #bootstrap(signal: AbortSignal): Promise<PeersVerdict> {
+    const founding = openFounding(this.#local, this.#joinLogger, signal);
+    this.#machine.disk.prepareToJoin();
+    const result = await founding.begin();
+    if (result.type === "join") return { type: "founded" };
+    const { cluster } = result;
+    return { type: "new", cluster, clusterId: formatId(foundCluster(cluster.members, cluster.token).id) };
+  }
+
+  async #join(target: JoinTarget, signal: AbortSignal): Promise<StepResult> {
+    const getTarget = (): JoinTarget => {
+      const step = this.#chooseStep();
+      return step.type === "join" && step.target.clusterId === target.clusterId ? step.target : target;
+    };
+    const isRecovering = this.#peers === undefined;
+    if (this.#local.activity.type !== "waiting")
+      this.#joinLogger.onWait?.(`it is joining cluster ${target.clusterId}`);
+    try {
+      this.#machine.disk.prepareToJoin();
+      const start = await joinCluster(this.#local, getTarget, this.#joinLogger, signal);
+      return start.type === "full" ? start : { ...start, clusterId: target.clusterId };
+    } catch (error) {
+      // The operator's command shows this reason, and the next recovery may need this machine.
+      if (!isRecovering || !isExpected(error)) throw error;
+      return this.#pause(error.message, signal);
+    }
+  }
+
+  async #runMember(
+    { initial }: Extract<Step, { type: "run" }>,
+    signal: AbortSignal,
+    stop: AbortSignal,
+  ): Promise<StepResult> {
+    const local = this.#local;
+    const { disk, member } = this.#machine;
+    const old = initial && local.data;
+    if (old !== undefined) {
+      disk.moveAside(old.damage ?? "this machine has been added to the cluster as a new member");
+      local.readData();
+    }
+    local.store.remember((state) => ({
+      ...state,
+      token: local.token.name,
+      member: initial === undefined && state.token === local.token.name ? state.member : undefined,
+    }));
+    if (initial === undefined) disk.mark.remove();
+    this.#greeter.introduction = undefined;
+    const process = await member.start({ initial, keepsLog: local.store.current.founding === "start" });
+    local.setProcess(process);
+    local.activity = { type: "running" };
+    const exit = await withScope(signal, (scope) => {
+      void this.#upkeep(local, scope);
+      return untilAborted(process.exited, scope).catch(() => undefined);
+    });
+    if (stop.aborted) return { type: "exit", code: (await process.shutDown()).code };
+    if (exit === undefined) await process.kill();
+    local.setProcess(undefined);
+    local.activity = { type: "starting" };
+    local.readData();
+    return exit && this.#afterExit(exit, stop);
+  }
+
+  /** The agent ends with its member, unless a recovery may need to hear from it or `--rejoin` gives it more to do. */
+  async #afterExit({ code, log }: MemberExit, stop: AbortSignal): Promise<StepResult> {
+    const local = this.#local;
+    const outcome = { type: "exit", code } as const;
+    // What is learnt here changes the table's row, and that must not hide the exit code.
+    this.#current = undefined;
+    try {
+      if (local.store.current.founding === "start" && code !== 0) {
+        local.activity = { type: "failed", reason: log || `it has exited with code ${code}` };
+        await this.#machine.clock(stop).sleep(RETRY_MS);
+        return undefined;
+      }
+      // A member that was killed by a signal has said nothing about its data.
+      if (local.data === undefined || code > SIGNAL_CODES) return outcome;
+      if (code !== 0) await local.inspectData(stop);
+      if (local.data.state === "damaged") return undefined;
+      const decision = await this.#check(true, stop);
+      // Its peers turn a removed member away at every start, and an agent that kept restarting would spoil every plan.
+      if (decision.type === "start" && decision.isUnlisted)
+        return {
+          type: "wait",
+          reason: "this member seems to have been removed, and its cluster has no quorum",
+        };
+      if (local.store.current.attempts.length > 0) return undefined;
+      return decision.type === "rejoin" ? decision : outcome;
+    } catch (error) {
+      if (!stop.aborted && !isExpected(error)) throw error;
+      return outcome;
+    }
+  }
+}

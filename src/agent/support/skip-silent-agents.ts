@@ -1,0 +1,30 @@
+/** Keeps an agent behind a firewall, or on a dead machine, from delaying every round of questions. Pure. */
+import type { JoinClock } from "./wait-log.ts";
+
+/** How long an agent that was silent last time is waited for. A later answer still counts for the next round. */
+const PATIENCE_MS = 300;
+/** With more silent agents than this, all are forgotten. */
+const SILENT_MAX = 64;
+
+/** @param ask Never rejects, and returns undefined for a silent agent. So does the result. */
+export function skipSilentAgents<M extends { readonly id: bigint }, A>(
+  ask: (member: M) => Promise<A | undefined>,
+  clock: JoinClock,
+): (member: M) => Promise<A | undefined> {
+  const silent = new Set<bigint>();
+  const askAndRemember = async (member: M): Promise<A | undefined> => {
+    const answer = await ask(member);
+    if (silent.size >= SILENT_MAX) silent.clear();
+    if (answer === undefined) silent.add(member.id);
+    else silent.delete(member.id);
+    return answer;
+  };
+  return (member) => {
+    if (!silent.has(member.id)) return askAndRemember(member);
+    const timeout = clock.sleep(PATIENCE_MS).then(
+      () => undefined,
+      () => undefined,
+    );
+    return Promise.race([askAndRemember(member), timeout]);
+  };
+}

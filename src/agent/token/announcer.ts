@@ -1,0 +1,50 @@
+/** Keeps this machine's announcement at the discovery service true. */
+import { isExpected } from "#lib/errors.ts";
+import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
+import { reportedText } from "#wire/signed/parse-message.ts";
+import type { Clock } from "../ports/machine.ts";
+import type { News } from "../rules/choose-announcement.ts";
+import { type Contact, toContact } from "../rules/contact.ts";
+import { sharesUrl } from "../rules/decide-join.ts";
+import type { TokenReader } from "./token-reader.ts";
+
+/** One renewal may fail without the announcement expiring. */
+const RENEW_MS = 0.4 * ANNOUNCEMENT_TTL_MS;
+/** The pause before another kind of announcement, and before another reason or another try. */
+const PAUSE_MS = { kind: 1000, other: 10_000 };
+const RESOLVED: News = { kind: "resolved", reason: "" };
+
+export class Announcer {
+  readonly #token: TokenReader;
+  readonly #clock: Clock;
+  #last = { kind: "", atMs: Number.NEGATIVE_INFINITY };
+
+  constructor(token: TokenReader, clock: Clock) {
+    this.#token = token;
+    this.#clock = clock;
+  }
+
+  /** Compares with what the service shows, which also covers a lost registry and an earlier process's announcement. */
+  async update(self: Contact, news: News | undefined): Promise<void> {
+    const { kind, reason: text } = news ?? RESOLVED;
+    const reason = reportedText(text);
+    const shown = this.#token.announcements.find((each) => each.name === self.name && sharesUrl(each, self));
+    if (news === undefined && shown === undefined) return;
+    const isShown = shown?.kind === kind && shown.reason === reason && shown.agentPort === self.agentPort;
+    const pauseMs = isShown ? RENEW_MS : kind === this.#last.kind ? PAUSE_MS.other : PAUSE_MS.kind;
+    if (this.#clock.now() - this.#last.atMs < Math.max(pauseMs, this.#token.retryAfterMs)) return;
+    this.#last = { kind, atMs: this.#clock.now() };
+    try {
+      await this.#token.post({
+        purpose: "announcement",
+        time: this.#clock.date(),
+        ...toContact(self),
+        kind,
+        reason,
+      });
+    } catch (error) {
+      // The join or the reports already log a service that fails.
+      if (!isExpected(error)) throw error;
+    }
+  }
+}

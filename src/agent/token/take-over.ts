@@ -1,0 +1,27 @@
+/** Decides whether a recovered cluster moves the token to itself. Pure. */
+import { REPLACED_MAX, type Report } from "#wire/signed/messages.ts";
+import { isReplaced, type Lineage } from "../rules/lineage.ts";
+
+/**
+ * Two clusters cannot take turns, because the winner's report has at least the loser's generation or names it as replaced.
+ * @param last The newest report that this machine knows, even if the service has lost it.
+ * @returns the fields of the cluster's first report, or undefined if it has the token already or must leave it alone.
+ */
+export function takeOver(
+  clusterId: string,
+  lineage: Lineage | undefined,
+  last: Pick<Report, "clusterId" | "generation" | "replaces"> | undefined,
+): Pick<Report, "generation" | "sequence" | "size" | "replaces"> | undefined {
+  if (lineage?.clusterId !== clusterId) return undefined;
+  if (last !== undefined) {
+    if (last.clusterId === clusterId || last.replaces?.includes(clusterId)) return undefined;
+    if (last.generation >= lineage.generation && !isReplaced(lineage, last.clusterId)) return undefined;
+  }
+  const replaced = lineage.replaces.toSorted((a, b) => a.generation - b.generation);
+  return {
+    generation: Math.max(lineage.generation, (last?.generation ?? 0) + 1),
+    sequence: 1,
+    size: lineage.size,
+    replaces: replaced.slice(-REPLACED_MAX).map((each) => each.clusterId),
+  };
+}

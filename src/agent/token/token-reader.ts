@@ -1,0 +1,108 @@
+/** The one object through which an agent reads and changes its token. It never goes back to an older report. */
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import { hasCode, isExpected } from "#lib/errors.ts";
+import type { Announcement } from "#wire/signed/messages.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { Contact } from "../rules/contact.ts";
+import type { ReportMemory } from "./report-memory.ts";
+
+/** A longer Retry-After is shortened, so that a wrong one cannot cut the machine off. */
+const PAUSE_MS_MAX = 300_000;
+
+export type TokenPort = Pick<
+  SignedToken<Pick<TokenKey, "token" | "sign">>,
+  "key" | "read" | "post" | "checkClock" | "retryAfterMs"
+>;
+
+/** It can stand in for a `SignedToken`, and has the same errors. */
+export class TokenReader implements TokenPort {
+  /** The token, which is known even if the secret is wrong. */
+  readonly name: string;
+  readonly memory: ReportMemory;
+  /** Called after each response. */
+  onChange: () => void = () => undefined;
+  readonly #open: () => TokenPort;
+  readonly #now: () => number;
+  #opened: TokenPort | undefined;
+  #reading: Promise<VerifiedState> | undefined;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #shown: VerifiedState | undefined;
+
+  /** @param open Called until it succeeds, because a member starts even with a wrong secret, which may be corrected later. */
+  constructor(name: string, open: () => TokenPort, memory: ReportMemory, now: () => number) {
+    this.name = name;
+    this.memory = memory;
+    this.#open = open;
+    this.#now = now;
+  }
+
+  /** The newest report that this machine has ever seen. */
+  get report(): ReportMemory["report"] {
+    return this.memory.report;
+  }
+
+  get announcements(): readonly Announcement[] {
+    return this.#shown?.announcements ?? [];
+  }
+
+  /** The reported members, or the founders until there is a report. */
+  get members(): readonly Contact[] {
+    return this.report?.members ?? this.#shown?.registrations ?? [];
+  }
+
+  get size(): number | undefined {
+    return (this.report ?? this.#shown?.descriptor)?.size;
+  }
+
+  get key(): TokenPort["key"] {
+    return this.#token.key;
+  }
+
+  get retryAfterMs(): number {
+    return Math.min(this.#opened?.retryAfterMs ?? 0, PAUSE_MS_MAX);
+  }
+
+  /** Callers that read at the same time share one request. */
+  read(): Promise<VerifiedState> {
+    this.#reading ??= this.#request(() => this.#token.read()).finally(() => (this.#reading = undefined));
+    return this.#reading;
+  }
+
+  /** Reads the token unless any caller has just done so. A failure is ignored, because the token is only a hint. */
+  async refresh(maxAgeMs: number): Promise<void> {
+    if (this.#now() - this.#askedAtMs < Math.max(maxAgeMs, this.retryAfterMs)) return;
+    try {
+      await this.read();
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+    }
+  }
+
+  post(message: Parameters<TokenPort["post"]>[0]): Promise<VerifiedState> {
+    return this.#request(() => this.#token.post(message));
+  }
+
+  checkClock(): void {
+    this.#token.checkClock();
+  }
+
+  get #token(): TokenPort {
+    this.#opened ??= this.#open();
+    return this.#opened;
+  }
+
+  async #request(send: () => Promise<VerifiedState>): Promise<VerifiedState> {
+    this.#askedAtMs = this.#now();
+    const state = await send();
+    this.#shown = state;
+    try {
+      this.memory.keep(state.report);
+    } catch (error) {
+      // The report stays in memory, and a machine with a full disk must still be able to report.
+      if (!hasCode(error, "disk_error")) throw error;
+    }
+    this.onChange();
+    return state;
+  }
+}

@@ -1,0 +1,55 @@
+/** Connects `runUpkeep` to a real member. */
+import { setMaxListeners } from "node:events";
+import type { ClusterView } from "#client/signed/next-report.ts";
+import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import type { BackupResults } from "../backup/backup-results.ts";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { ownConnector } from "../member/own-connector.ts";
+import { readCluster } from "../member/read-cluster.ts";
+import { updatePeerUrls } from "../membership/update-peer-urls.ts";
+import type { AgentContext, Upkeep } from "../state/agent-context.ts";
+import { checkHealing } from "./check-healing.ts";
+import { runUpkeep, type UpkeepPorts } from "./run-upkeep.ts";
+
+type KeepBackingUp = (
+  settings: AgentSettings,
+  context: AgentContext,
+  identity: MemberIdentity,
+  results: BackupResults,
+  signal: AbortSignal,
+) => Promise<void>;
+
+/** The result can be called once for each start of the member. */
+export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBackingUp): Upkeep {
+  return (context, signal) => {
+    setMaxListeners(0, signal);
+    const ports: UpkeepPorts = {
+      readCluster: createClusterReader(settings, signal),
+      updatePeerUrls: (location, own) => updatePeerUrls(settings, context, location, own, signal),
+      checkHealing: (location) => checkHealing(settings, context.askAgent, location, signal),
+      backUp: (identity, results) => keepBackingUp(settings, context, identity, results, signal),
+      random: Math.random,
+    };
+    return runUpkeep(context, ports, signal);
+  };
+}
+
+/** Keeps one connection, until a call fails or the signal aborts. */
+function createClusterReader(settings: AgentSettings, signal: AbortSignal): UpkeepPorts["readCluster"] {
+  let connect: (() => Promise<MemberConnection>) | undefined;
+  let connection: MemberConnection | undefined;
+  signal.addEventListener("abort", () => connection?.close(), { once: true });
+  return async (identity): Promise<ClusterView> => {
+    try {
+      connect ??= ownConnector(settings, identity, signal);
+      connection ??= await connect();
+      signal.throwIfAborted();
+      return await readCluster(connection);
+    } catch (error) {
+      connection?.close();
+      connection = undefined;
+      signal.throwIfAborted();
+      throw error;
+    }
+  };
+}

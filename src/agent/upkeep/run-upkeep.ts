@@ -1,0 +1,217 @@
+/**
+ * The work beside a running member: its promotion, and the cluster's reports and backups. All time and I/O come from
+ * the context and the ports, so the simulator runs this code as it is.
+ */
+import type { ClusterView } from "#client/signed/next-report.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { formatProblem, isExpected, messageOf, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { BackupResults } from "../backup/backup-results.ts";
+import { POLL_MS, Replacement } from "../membership/replacement.ts";
+import type { Clock } from "../ports/machine.ts";
+import type { ClusterLocation } from "../ports/network.ts";
+import { hasLeader } from "../rules/machine-status.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { closing } from "../support/closing.ts";
+import { waitLog } from "../support/wait-log.ts";
+import { HealthWatch } from "./health-watch.ts";
+import { type FaultListener, keepReporting } from "./keep-reporting.ts";
+import { MemberChecker } from "./member-checker.ts";
+import { watchHealing } from "./watch-healing.ts";
+
+/** A member normally starts within this time, during which it is polled quickly and nothing is logged. */
+const START = { quietMs: 10_000, pollMs: 200 };
+/** The pause after a failure that needs the operator, such as a wrong secret or an unreadable certificate. */
+const RETRY_MS = 30_000;
+const NO_MEMBER_LIST: Problem = {
+  problem: "the agent cannot read the member list from its member's peer port",
+  advice: "check the member's log, and that its peer certificate is valid for this machine's address",
+};
+
+/** Each call ends when the upkeep's signal aborts. One that throws is repeated. */
+export interface UpkeepPorts {
+  /** Asks this machine's member. @throws the errors of `readCluster`. */
+  readCluster(identity: MemberIdentity): Promise<ClusterView>;
+  /** Resolves once the cluster lists the member with this machine's peer URLs. */
+  updatePeerUrls(location: ClusterLocation, own: Member): Promise<void>;
+  /** Makes one attempt. @throws the error that would stop a newcomer. */
+  checkHealing(location: ClusterLocation): Promise<void>;
+  backUp(identity: MemberIdentity, results: BackupResults): Promise<void>;
+  /** From 0 up to 1. */
+  random(): number;
+}
+
+interface StartedMember {
+  readonly identity: MemberIdentity;
+  readonly location: ClusterLocation;
+  readonly own: Member;
+}
+
+/** Runs until the signal aborts, and then clears its faults. Never rejects, because the member must keep running. */
+export function runUpkeep(context: AgentContext, ports: UpkeepPorts, signal: AbortSignal): Promise<void> {
+  return new UpkeepRun(context, ports, signal).run();
+}
+
+class UpkeepRun {
+  readonly #context: AgentContext;
+  readonly #ports: UpkeepPorts;
+  readonly #signal: AbortSignal;
+  readonly #clock: Clock;
+  readonly #backups = new BackupResults();
+  #healingFault: Problem | undefined;
+
+  constructor(context: AgentContext, ports: UpkeepPorts, signal: AbortSignal) {
+    this.#context = context;
+    this.#ports = ports;
+    this.#signal = signal;
+    this.#clock = context.machine.clock(signal);
+  }
+
+  async run(): Promise<void> {
+    if (this.#signal.aborted) return;
+    const ports = this.#ports;
+    const stopped = new Promise((resolve) => this.#signal.addEventListener("abort", resolve, { once: true }));
+    await this.#retry("check whether this member votes", async () => {
+      const started = await this.#awaitStart();
+      const { identity, location, own } = started;
+      // A request to the service outlives the signal, and a slow service must not delay the member's stop.
+      void this.#retry(
+        "report the members to the discovery service",
+        () => this.#report(identity),
+        this.#onReportFault,
+      );
+      await Promise.all([
+        this.#retry("update this member's peer URLs", () => ports.updatePeerUrls(location, own)),
+        this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
+        this.#retry("promote this member", () => this.#promote(started)),
+        this.#retry("take backups", () => ports.backUp(identity, this.#backups)),
+      ]);
+    });
+    await stopped;
+    this.#context.setFault("report", undefined);
+    this.#context.setFault("healing", undefined);
+  }
+
+  readonly #onReportFault: FaultListener = (fault) => {
+    if (!this.#signal.aborted) this.#context.setFault("report", fault);
+  };
+
+  /** Repeats a step until it succeeds, and logs each new failure once. */
+  async #retry(step: string, work: () => Promise<void>, onFault?: FaultListener): Promise<void> {
+    const { logger } = this.#context.machine;
+    let logged = "";
+    while (!this.#signal.aborted) {
+      try {
+        return await work();
+      } catch (error) {
+        if (this.#signal.aborted) return;
+        onFault?.({ ...toProblem(error), code: isExpected(error) ? error.code : undefined });
+        if (messageOf(error) !== logged) {
+          if (isExpected(error))
+            logger.warn(`failed to ${step}; the member keeps running, and quorate keeps trying`, { error });
+          else logBug(logger, step, error);
+        }
+        logged = messageOf(error);
+      }
+      await this.#clock.sleep(RETRY_MS).catch(() => undefined);
+    }
+  }
+
+  /** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
+  async #awaitStart(): Promise<StartedMember> {
+    const { now, sleep } = this.#clock;
+    const wait = waitLog(this.#context.machine.logger, now, "waiting for this member to start");
+    const quietUntilMs = now() + START.quietMs;
+    for (;;) {
+      const { started, fault } = await this.#readOwnMember();
+      this.#signal.throwIfAborted();
+      const isQuiet = now() < quietUntilMs;
+      if (!isQuiet) this.#onReportFault(fault);
+      if (started !== undefined) return started;
+      if (!isQuiet) wait(fault === undefined ? "it has not reached a quorum yet" : formatProblem(fault));
+      await sleep(isQuiet ? START.pollMs : POLL_MS);
+    }
+  }
+
+  async #readOwnMember(): Promise<{ started?: StartedMember; fault?: Problem | undefined }> {
+    const { machine, askAgent } = this.#context;
+    const stored = machine.disk.readIdentity();
+    if (stored === undefined) return {};
+    const identity = { clusterId: BigInt(`0x${stored.clusterId}`), memberId: BigInt(`0x${stored.memberId}`) };
+    const status = await askAgent({ id: identity.memberId, peerUrls: machine.contact.peerUrls });
+    const { role = "starting", cluster, fault } = status?.member ?? {};
+    if (cluster === undefined) return { fault: fault ?? (role === "starting" ? undefined : NO_MEMBER_LIST) };
+    const own = cluster.members.find(({ id }) => id === stored.memberId);
+    // A member publishes its client URLs when it first runs. Unix sockets are not listed, so a leader also counts.
+    if (own === undefined || own.name === "" || (own.clientUrls.length === 0 && !hasLeader(status?.member)))
+      return { fault };
+    const others = cluster.members.filter((member) => member !== own);
+    const peerUrls = [machine.contact, ...others].flatMap((each) => each.peerUrls);
+    return {
+      started: {
+        identity,
+        location: { id: identity.clusterId, peerUrls },
+        own: { ...own, id: identity.memberId },
+      },
+    };
+  }
+
+  /** A voting member only closes the record that a crash after its promotion left behind, which is not worth a log line. */
+  async #promote({ location, own }: StartedMember): Promise<void> {
+    const { machine, askAgent } = this.#context;
+    const clock = this.#clock;
+    const cluster = machine.openMembers(askAgent, this.#signal).openCluster(location);
+    const replacement = own.isLearner
+      ? new Replacement(cluster, clock, machine.logger)
+      : new Replacement(cluster, { now: clock.now, sleep: () => clock.sleep(RETRY_MS) }, silentLogger);
+    await closing(cluster, this.#signal, () => replacement.finish(own)).catch((error: unknown) => {
+      if (own.isLearner || !(error instanceof RefusedError)) throw error;
+    });
+  }
+
+  #watchHealing(location: ClusterLocation): Promise<void> {
+    const { machine, setFault } = this.#context;
+    return watchHealing(
+      () => this.#ports.checkHealing(location),
+      this.#clock.sleep,
+      machine.logger,
+      (fault) => {
+        this.#signal.throwIfAborted();
+        this.#healingFault = fault;
+        setFault("healing", fault);
+      },
+    );
+  }
+
+  #report(identity: MemberIdentity): Promise<never> {
+    const { machine, token, lineage } = this.#context;
+    const { date } = this.#clock;
+    const checker = new MemberChecker(this.#context, identity.clusterId, this.#signal);
+    const watch = new HealthWatch({
+      id: formatId(identity.memberId),
+      clusterId: formatId(identity.clusterId),
+      backups: this.#backups,
+      agentPort: () => machine.contact.agentPort,
+      healingFault: () => this.#healingFault,
+      check: (members) => checker.check(members),
+      date,
+    });
+    const readCluster = async (): Promise<ClusterView> => {
+      this.#signal.throwIfAborted();
+      let view: ClusterView | undefined;
+      try {
+        view = await this.#ports.readCluster(identity);
+        return view;
+      } finally {
+        this.#context.alarms = view?.alarms;
+      }
+    };
+    // Regular retries could stay in step with another client that uses up this address's rate limit.
+    const sleep = (ms: number): Promise<void> => this.#clock.sleep(ms * (0.5 + this.#ports.random()));
+    const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
+    return keepReporting(reporter, sleep, machine.logger, this.#onReportFault);
+  }
+}

@@ -1,0 +1,98 @@
+/** The work that goes on whatever step the supervisor is in: it looks at the member, reads the token, calls and announces. */
+import { isExpected } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Greeter } from "./recovery/greeter.ts";
+import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
+import { hasLeader, type MachineStatus } from "./rules/machine-status.ts";
+import { listData } from "./rules/silent-members.ts";
+import type { LocalMachine } from "./state/local-machine.ts";
+import { waitLog } from "./support/wait-log.ts";
+import { Announcer } from "./token/announcer.ts";
+
+/** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
+const ROUND_MS = { min: 1000, max: 5000 };
+const TOKEN_AGE_MS = { min: 2000, max: 30_000 };
+/** Without a leader, they grow by one second for this many seconds without a change. */
+const SLOWDOWN = 30;
+/** One machine cannot tell a lost quorum from its own isolation, so it never advises a recovery. */
+const LEADERLESS =
+  "the cluster has no quorum, or this machine is cut off from it; run `quorate status` to see which, and what to do";
+
+/** Runs until the signal aborts. Never rejects. @param checkPlace Runs in each round in which the member has no leader, or a new address. */
+export async function watchMachine(
+  local: LocalMachine,
+  greeter: Greeter,
+  checkPlace: () => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { machine, token } = local;
+  const { logger } = machine;
+  const clock = machine.clock(signal);
+  const announcer = new Announcer(token, clock);
+  const logLeaderless = waitLog(logger, clock.now, "this member has no leader");
+  const loggedPaths = new Set<string>();
+  let loggedExpiry: string | undefined;
+  let phase = { name: "", sinceMs: 0 };
+
+  // Each task may be slow, and must delay neither the round nor the other tasks.
+  const running = new Set<string>();
+  const launch = async (name: string, task: () => Promise<void>): Promise<void> => {
+    if (running.has(name)) return;
+    running.add(name);
+    try {
+      await task();
+    } catch (error) {
+      if (isExpected(error)) logger.debug(`cannot ${name}`, { error });
+      else if (!signal.aborted) logBug(logger, name, error);
+    }
+    running.delete(name);
+  };
+  const stretch = ({ min, max }: typeof ROUND_MS): number =>
+    local.serving === undefined
+      ? Math.min(max, Math.max(min, (clock.now() - phase.sinceMs) / SLOWDOWN))
+      : max;
+
+  const round = async (): Promise<void> => {
+    void launch("read the token", () => token.refresh(stretch(TOKEN_AGE_MS)));
+    void launch("read the old data", () => local.inspectOldData());
+    const status = await local.readStatus();
+    const { member } = status;
+    const name = member === undefined ? status.activity.type : hasLeader(member) ? "serving" : "leaderless";
+    if (name !== phase.name) phase = { name, sinceMs: clock.now() };
+    const leaderlessMs = name === "leaderless" ? clock.now() - phase.sinceMs : 0;
+
+    void greeter.callAll();
+    void launch("announce this machine", () =>
+      announcer.update(status, chooseAnnouncement(status, token.report?.clusterId, leaderlessMs)),
+    );
+    const isLeaderless = name === "leaderless" && member?.role !== "unknown";
+    if (isLeaderless || isAtNewAddress(status))
+      void launch("check this member's place in its cluster", checkPlace);
+    if (isLeaderless && leaderlessMs >= 2 * ELECTION_MS) logLeaderless(describeExpiry(status) ?? LEADERLESS);
+    // The open connections keep working, so nothing else may fail for a long time.
+    const expiry = describeExpiry(status);
+    if (expiry !== undefined && expiry !== loggedExpiry)
+      logger.warn("new connections to this member will fail", { reason: expiry });
+    loggedExpiry = expiry;
+    for (const { path, clusterId, hasLostWrites } of listData(status)) {
+      if (!hasLostWrites || loggedPaths.has(path)) continue;
+      loggedPaths.add(path);
+      logger.warn("this machine has writes that the recovered cluster lacks; see `quorate status`", {
+        path,
+        "cluster-id": clusterId,
+      });
+    }
+  };
+
+  while (!signal.aborted) {
+    await launch("watch this machine", round);
+    await clock.sleep(stretch(ROUND_MS)).catch(() => undefined);
+  }
+}
+
+function describeExpiry({ member, time }: MachineStatus): string | undefined {
+  const { file, until = time } = member?.certificate ?? {};
+  return until < time
+    ? `its certificate ${file} expired at ${new Date(until).toISOString()}; renew it`
+    : undefined;
+}

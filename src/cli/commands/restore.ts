@@ -1,0 +1,84 @@
+/** `quorate restore`: takes a cluster back to a backup, or fills it from another cluster's. */
+import { isAbsolute } from "node:path";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
+import { tokenIn } from "#client/http/token-url.ts";
+import { readJoinUrl } from "#client/signed/join-url.ts";
+import { UsageError } from "#lib/errors.ts";
+import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
+import { defineCommand } from "../support/command.ts";
+import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
+import { joinUrlIn } from "../support/signed-token-at.ts";
+
+const HELP = `quorate restore: take a cluster back to a backup
+
+Usage: quorate restore --discovery JOIN_URL --time TIME|latest [--yes] [FLAGS]
+
+It works on a healthy cluster as well as on a broken one. It shows a plan, and waits for your consent. Then it stops the
+members, backs up their present state, and starts a new cluster from the newest backup up to TIME. Every later write is
+lost, but no data is deleted. \`quorate backup --from\` lists the backups.
+
+With --from-cluster, it fills this cluster from the backups of another one. It only reads those backups, and never
+contacts that cluster or its discovery service.
+
+Exit codes: 0 the cluster accepts writes, 1 stopped or failed, 2 bad usage.
+`;
+
+/** RFC 3339 §5.6, with optional seconds. The zone is required, because a guess could be hours off. */
+const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
+
+export const restore = defineCommand({
+  flags: {
+    Source: {
+      time: withoutVariable(text("restore the newest backup up to this time; required", "", "TIME|latest")),
+      "backup-from": withoutVariable(
+        destinationFlag("where the machines find the backups; defaults to their --backup-to"),
+      ),
+      "from-cluster": text("join URL of another cluster whose backups to restore", "", "JOIN_URL"),
+      "skip-backup": withoutVariable(boolean("do not back up the present state first")),
+    },
+    ...RECOVERY_FLAGS,
+  },
+  help: HELP,
+  examples: [
+    '# Undo a mistake that was made at ten past eight\nquorate restore --discovery "$JOIN_URL" --time 2026-01-31T08:09:00Z',
+    '# Fill a new cluster from the backups of another\nquorate restore --discovery "$JOIN_URL" --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
+  ],
+  run(values) {
+    const time = parseTime(values.time);
+    const origin = parseOrigin(values.backupFrom, values.fromCluster, joinUrlIn(values));
+    return runRecovery(values, { time, origin, skipsBackup: values.skipBackup });
+  },
+});
+
+function parseTime(given: string): number | "latest" {
+  if (given === "latest") return given;
+  const day = TIME.exec(given)?.[1];
+  const time = Date.parse(given.replace(" ", "T"));
+  // Date takes 30 February for a day in March.
+  if (day !== undefined && time >= 0 && new Date(day).toISOString().startsWith(day)) return time;
+  throw new UsageError(given === "" ? "--time is missing" : `invalid --time ${JSON.stringify(given)}`, {
+    advice: "set it to latest, or to a time with its zone, such as 2026-01-31T08:00:00Z",
+  });
+}
+
+function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string): BackupOrigin | undefined {
+  if (location !== "" && !location.startsWith("s3://") && !isAbsolute(location))
+    throw new UsageError(`--backup-from ${location} is a relative path`, {
+      advice: "give the absolute path on the cluster's machines",
+    });
+  const origin = location === "" ? undefined : { location };
+  if (otherJoinUrl === "") return origin;
+  const { key, url } = readJoinUrl(otherJoinUrl);
+  if (key === undefined)
+    throw new UsageError(`--from-cluster ${url} is an open token, which has no backups`, {
+      advice: "set it to that cluster's join URL",
+    });
+  // A join URL in the environment may still be the source's, and the restore would then overwrite the source.
+  if (key.token === tokenIn(ownJoinUrl))
+    throw new UsageError("--from-cluster and --discovery name the same cluster", {
+      advice: "set --discovery to the join URL of the cluster to fill, or leave out --from-cluster",
+    });
+  return { ...origin, keys: deriveBackupKeys(key) };
+}

@@ -1,0 +1,95 @@
+/** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
+import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
+import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
+import type { StatusRow } from "#agent/rules/status/status-row.ts";
+import { boolean } from "#lib/flags/flags.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { defineCommand } from "../support/command.ts";
+import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
+import { joinUrlIn } from "../support/signed-token-at.ts";
+
+const FLAGS = { ...AGENT_FLAGS, Output: { json: boolean("print the status as JSON") } };
+
+const HELP = `quorate status: ask every machine of a cluster how it is
+
+Usage: quorate status --discovery JOIN_URL [--json] [FLAGS]
+
+Prints one row for each machine, and then what is wrong and what to do about it. It changes nothing.
+The discovery service only says where the machines are, so the command needs a route to their agents (port 2384).
+LAG is the number of log entries by which a member is behind the leader.
+
+Exit codes: 0 the cluster is healthy, 1 it is degraded or cannot be reached, 2 bad usage.
+`;
+
+const HEADINGS = ["NAME", "ADDRESS", "ROLE", "HEALTH", "VERSION", "DB SIZE", "LAG"];
+
+export const status = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  examples: [
+    '# Check a cluster\nquorate status --discovery "$JOIN_URL"',
+    '# Without the discovery service, one machine is enough to find the others\nquorate status --discovery "$JOIN_URL" --machine 10.0.1.11',
+  ],
+  async run(values) {
+    const { signal } = new AbortController();
+    const { token, network, addresses, usesService } = await openAgents(values, signal);
+    const hints = usesService ? await readHints(token) : { contacts: [] };
+    const survey = await findMachines({
+      network,
+      addresses,
+      contacts: hints.contacts,
+      date: Date.now,
+      signal,
+    });
+    const verdict = judgeCluster(survey, hints);
+    const page = toPageUrl(joinUrlIn(values));
+    const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
+    exitOnOutputError();
+    process.stdout.write(`${lines.map(printable).join("\n")}\n`);
+    return verdict.state === "healthy" ? 0 : 1;
+  },
+});
+
+/** Removes the secret, and any password for the service. */
+function toPageUrl(joinUrl: string): string {
+  return joinUrl.replace(/#.*/s, "").replace(/(?<=\/\/)[^/]*@/, "");
+}
+
+function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string): readonly string[] {
+  return JSON.stringify({ ...cluster, page, machines: rows, findings }, undefined, 2).split("\n");
+}
+
+function formatText({ state, clusterId, rows, findings }: ClusterVerdict, page: string): readonly string[] {
+  const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
+  const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);
+  return [
+    ...(rows.length === 0 ? [] : [...table, ""]),
+    ...findings.flatMap(({ severity, problem, advice }) => [
+      `${severity}: ${problem}`,
+      `  fix: ${advice}`,
+      "",
+    ]),
+    `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
+    `Page: ${page}`,
+  ];
+}
+
+/** Escapes each cell, because that changes its width. */
+function toCells({
+  name,
+  address,
+  role,
+  health,
+  version,
+  dbBytes,
+  lag,
+  waitingFor = "",
+}: StatusRow): readonly string[] {
+  const size = dbBytes === undefined ? undefined : humanBytes(dbBytes);
+  return [name, address, role, health, version, size, lag, waitingFor].map((cell) =>
+    printable(String(cell ?? "-")),
+  );
+}

@@ -1,0 +1,116 @@
+/** What `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
+import { randomBytes } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import { type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
+import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
+import { clockUntil } from "#agent/support/clock-until.ts";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
+import {
+  boolean,
+  duration,
+  type FlagValues,
+  integer,
+  list,
+  type MergedGroups,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { nextLine } from "#tools/ctl/input.ts";
+import { printNote } from "./command.ts";
+import { AGENT_FLAGS, openAgents } from "./open-agents.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "./service-flags.ts";
+import { endBySignal, STOP_SIGNALS } from "./stop-signal.ts";
+
+export const RECOVERY_FLAGS = {
+  Plan: {
+    yes: withoutVariable(boolean("accept the plan and its loss without asking; does not imply --gone")),
+    gone: withoutVariable(
+      list("silent members that you know to be switched off or destroyed", { placeholder: "NAME" }),
+    ),
+    wait: withoutVariable(
+      duration("how long to wait for machines that have only just started", "10s", 1, 600_000),
+    ),
+  },
+  ...AGENT_FLAGS,
+  "If the service has lost the token": {
+    size: withoutVariable(
+      integer("number of voting members; 0 keeps the size, and does not create the token", 0, 0, 255),
+    ),
+    ...SETTING_FLAGS,
+    "access-key-file": SERVICE_FLAGS.Service["access-key-file"],
+  },
+} as const;
+
+type Values = FlagValues<MergedGroups<typeof RECOVERY_FLAGS>>;
+
+/** A waiting machine that does not find its token asks again at least this often. */
+const TOKEN_RETRY_MS = 35_000;
+
+/** @returns the exit code. @throws the errors of `openAgents` and `recoverCluster`. */
+export async function runRecovery(
+  values: Values,
+  choice: Omit<RecoveryRequest, "gone" | "size" | "report">,
+): Promise<number> {
+  const { signal } = new AbortController();
+  setMaxListeners(0, signal);
+  let driver: string | undefined;
+  const onSignal = (name: NodeJS.Signals): void => {
+    printNote(
+      driver === undefined
+        ? "interrupted, and nothing was changed"
+        : `interrupted, but ${driver} goes on without this command; watch it with \`quorate status\``,
+    );
+    endBySignal(name);
+  };
+  for (const name of STOP_SIGNALS) process.on(name, onSignal);
+  try {
+    const { token, network, addresses, usesService } = await openAgents(values, signal);
+    const isCreated = usesService && (await createIfLost(token, values));
+    await recoverCluster(
+      {
+        network,
+        addresses,
+        signal,
+        clock: { ...clockUntil(signal), date: Date.now },
+        readHints: (): Promise<Hints> => (usesService ? readHints(token) : Promise.resolve({ contacts: [] })),
+        attemptId: randomBytes(16).toString("hex"),
+        waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,
+        print: (line) => void process.stdout.write(`${printable(line)}\n`),
+        confirmGone: async ({ label }) =>
+          !values.yes && (await ask(`If ${label} is switched off or destroyed, type its name: `)) === label,
+        confirmPlan: () => (values.yes ? Promise.resolve() : confirm()),
+        onHandover: (machine) => (driver = machine),
+      },
+      { ...choice, gone: values.gone, size: values.size || undefined },
+    );
+    return 0;
+  } finally {
+    for (const name of STOP_SIGNALS) process.off(name, onSignal);
+  }
+}
+
+/** Machines can only announce themselves to a token that exists. It gets no founding window. @returns whether it was lost. */
+async function createIfLost(token: SignedToken, values: Values): Promise<boolean> {
+  const { size } = values;
+  if (size === 0 || !hasCode((await readHints(token)).error, "token_unknown")) return false;
+  token.checkClock();
+  await token.post({ purpose: "descriptor", ...settingsOf(values), size, time: Date.now(), foundUntil: 0 });
+  printNote("created the token again; waiting for the machines to announce themselves");
+  return true;
+}
+
+async function confirm(): Promise<void> {
+  if ((await ask('Type "yes" to continue: ')) === "yes") return;
+  throw new RefusedError("not_recovered", "the plan was not accepted, and nothing was changed", {
+    advice: "in a script, add --yes",
+  });
+}
+
+async function ask(question: string): Promise<string> {
+  process.stderr.write(printable(question));
+  const answer = await nextLine();
+  if (!process.stdin.isTTY) process.stderr.write("\n");
+  return answer.trim();
+}

@@ -1,0 +1,30 @@
+/** The machines that have announced themselves, for a token's page and for the console. */
+import { html } from "hono/html";
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { listAnnouncements } from "#discovery/rules/signed/stored-messages.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { Announcement } from "#wire/signed/messages.ts";
+import type { Markup } from "#wire/web/page.ts";
+import { badge } from "#wire/web/status.ts";
+import { agoText } from "./time-text.ts";
+
+/** `?status` has the whole URLs. */
+const URLS_LENGTH_MAX = 200;
+const BADGES: Readonly<Record<Announcement["kind"], Parameters<typeof badge>>> = {
+  waiting: ["pending", "Waiting"],
+  "no-quorum": ["bad", "No quorum"],
+  "other-cluster": ["warning", "Other cluster"],
+  split: ["bad", "Split"],
+  "cannot-report": ["warning", "Cannot report"],
+  "lost-writes": ["bad", "Lost writes"],
+  resolved: ["neutral", "Resolved"],
+};
+
+/** @param now Milliseconds since 1970. @returns undefined if there are none. */
+export function renderAnnouncementList(cluster: Cluster, now: number): Markup | undefined {
+  const rows = listAnnouncements(cluster, now).map(
+    ({ name, peerUrls, kind, reason, time }) =>
+      html`<li class="here"><b>${name}</b><span class="url">${truncate(peerUrls.join(" "), URLS_LENGTH_MAX)}</span><small class="hint">${reason} · ${agoText(time, now)}</small>${badge(...BADGES[kind])}</li>`,
+  );
+  return rows.length === 0 ? undefined : html`<ol class="members">${rows}</ol>`;
+}

@@ -1,0 +1,133 @@
+/**
+ * Keeps each machine's newest announcement. A withdrawal also stays until it expires, because a stranger could otherwise
+ * replay the announcement before it, unless a later announcement needs its slot. Pure.
+ */
+import { RefusedError } from "#lib/errors.ts";
+import { isFault } from "#wire/signed/judge-health.ts";
+import { ANNOUNCEMENT_TTL_MS, type Announcement, type Envelope } from "#wire/signed/messages.ts";
+import type { Cluster, SignedCluster } from "../cluster.ts";
+import type { Outcome, Rules, SignedMoment } from "../cluster-rules.ts";
+import { countAnnouncementSlots } from "../stored-size.ts";
+import { wantedSizeOf } from "./current-members.ts";
+import { messageIn } from "./stored-messages.ts";
+
+/** Machines use the service's clock, so this only allows for the difference between two front ends. */
+const AHEAD_MS_MAX = 60_000;
+/** A message with more characters is rejected. An ordinary one has about 400. */
+const MESSAGE_LENGTH_MAX = 2048;
+/** In this time, a token regains one free write for each slot. It can save up two for each. */
+const REFILL_MS = 60_000;
+
+/** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
+export function acceptAnnouncement(
+  rules: Rules,
+  cluster: SignedCluster,
+  message: Announcement,
+  envelope: Envelope,
+  { now, systemNow }: SignedMoment,
+): Outcome {
+  checkTime(message, systemNow);
+  checkLength(envelope);
+  const kept = dropExpired(cluster.signed.announcements, systemNow) ?? [];
+  const messages = kept.map((each) => messageIn("announcement", each));
+  let slot = messages.findIndex((each) => identifyMachine(each) === identifyMachine(message));
+  const earlier = messages[slot];
+  if (earlier !== undefined && earlier.time >= message.time) return { state: cluster };
+  const slots = countAnnouncementSlots(Math.max(cluster.size, wantedSizeOf(cluster)));
+  if (!hasRoom(message, earlier, messages, slots)) {
+    if (message.kind === "resolved") return { state: cluster };
+    slot = findWithdrawnSlot(message, messages, slots);
+    if (earlier !== undefined || slot === -1)
+      throw new RefusedError(
+        "too_many_members",
+        `${kept.length} machines have announced themselves, and the token has no room for another`,
+        {
+          advice: "stop the spare machines that you do not need",
+        },
+      );
+  }
+  const busyUntil = Math.max(now, cluster.signed.announcingUntil ?? 0) + Math.floor(REFILL_MS / slots);
+  const usesSpareRoom = busyUntil - now <= 2 * REFILL_MS;
+  const signed = {
+    ...cluster.signed,
+    announcements: slot === -1 ? [...kept, envelope] : kept.with(slot, envelope),
+    ...(usesSpareRoom && { announcingUntil: busyUntil }),
+  };
+  const expiresAt = isFault(message) ? postponeExpiry(rules, cluster, now) : cluster.expiresAt;
+  return { state: { ...cluster, expiresAt, signed }, usesSpareRoom };
+}
+
+/** @param now Milliseconds since 1970. @returns undefined if no announcement is left. */
+export function dropExpired(
+  announcements: readonly Envelope[] | undefined,
+  now: number,
+): Envelope[] | undefined {
+  const kept = announcements?.filter((each) => isCurrent(messageIn("announcement", each), now));
+  return kept?.length === 0 ? undefined : kept;
+}
+
+/** Machines from one image may share their name, and a replacement may have its predecessor's address. */
+function identifyMachine({ name, peerUrls }: Announcement): string {
+  return JSON.stringify([name, peerUrls.toSorted()]);
+}
+
+/** Half of the slots are reserved for members, so that no crowd of spares can hide them. */
+function hasRoom(
+  message: Announcement,
+  earlier: Announcement | undefined,
+  all: readonly Announcement[],
+  slots: number,
+): boolean {
+  if (earlier === undefined)
+    return all.length < slots && (!isIdle(message) || all.filter(isIdle).length < slots / 2);
+  // A former member may say that it now waits, but it cannot hold on to a reserved slot by repeating that.
+  if (message.kind !== "waiting" || !isIdle(earlier)) return true;
+  return all.filter((each) => each.kind === "waiting" || each === earlier).indexOf(earlier) < slots / 2;
+}
+
+/**
+ * Every machine that has joined leaves a withdrawal, and those must not hide the machines that a recovery needs. The oldest
+ * one gives way, and only to a later message, so a replay of what it has withdrawn cannot take the next one's slot.
+ * @returns -1 if there is none.
+ */
+function findWithdrawnSlot(message: Announcement, all: readonly Announcement[], slots: number): number {
+  const live = all.filter(({ kind }) => kind !== "resolved");
+  const [oldest] = all.filter(({ kind }) => kind === "resolved").toSorted((a, b) => a.time - b.time);
+  if (oldest === undefined || oldest.time >= message.time) return -1;
+  return hasRoom(message, undefined, live, slots) ? all.indexOf(oldest) : -1;
+}
+
+function isIdle({ kind }: Announcement): boolean {
+  return kind === "waiting" || kind === "resolved";
+}
+
+/** A cluster that cannot report still needs its token. */
+function postponeExpiry(rules: Rules, { expiresAt }: Cluster, now: number): number | undefined {
+  if (expiresAt === undefined) return undefined;
+  const lifeMs = Math.max(rules.reportTtlMs ?? rules.tokenTtlMs, ANNOUNCEMENT_TTL_MS);
+  return Math.max(expiresAt, now + Math.round(lifeMs));
+}
+
+function isCurrent({ time }: Announcement, now: number): boolean {
+  return now < time + ANNOUNCEMENT_TTL_MS && time <= now + AHEAD_MS_MAX;
+}
+
+function checkTime(message: Announcement, now: number): void {
+  if (isCurrent(message, now)) return;
+  throw new RefusedError(
+    "wrong_clock",
+    `the announcement was signed at ${new Date(message.time).toISOString()}, but the service's clock says ${new Date(now).toISOString()}`,
+    { advice: "sign it again with the time of the Date header" },
+  );
+}
+
+function checkLength({ message }: Envelope): void {
+  if (message.length <= MESSAGE_LENGTH_MAX) return;
+  throw new RefusedError(
+    "value_malformed",
+    `the announcement has ${message.length} characters, more than ${MESSAGE_LENGTH_MAX}`,
+    {
+      advice: "give the machine fewer or shorter peer URLs",
+    },
+  );
+}

@@ -1,0 +1,56 @@
+/**
+ * Rejects a message that was signed for another service, or for an earlier life of its token. Nothing here depends on
+ * the Host header, which whoever replays a message can choose. See "Replays" in docs/reference/protocol.md. Pure.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
+import { RefusedError } from "#lib/errors.ts";
+import type { Cluster } from "../cluster.ts";
+import { isCluster, type TokenState } from "../cluster-rules.ts";
+import type { SignedRequest } from "../requests.ts";
+import { isSignedCluster } from "./accept-message.ts";
+import { descriptorOf, reportOf } from "./stored-messages.ts";
+
+/**
+ * Returns the value that a message must repeat. It is public, and all front ends of a registry agree on it.
+ * @param cluster Undefined if the token does not exist. The challenge then depends only on `--public-url`, because
+ *   founders must be able to send the descriptor again after a lost registry.
+ */
+export function getChallenge(cluster: Cluster | undefined, publicUrl = ""): string {
+  if (cluster !== undefined) return `${Math.floor(cluster.createdAt)}-${cluster.createdIndex}`;
+  return `new-${bytesToHex(sha256(utf8ToBytes(publicUrl))).slice(0, 16)}`;
+}
+
+/**
+ * @param state The token's state, with expiry applied.
+ * @throws RefusedError report_stale if the signer should read the token again, or bad_signature for a deletion.
+ */
+export function checkRecipient(state: TokenState, { message, publicUrl }: SignedRequest): void {
+  const { purpose, to } = message;
+  if (to === undefined) return;
+  const cluster = isSignedCluster(state) ? state : undefined;
+  const isDeleted = !isCluster(state) && state?.reason === "deleted";
+  const mayCreate = purpose === "descriptor" || (purpose === "report" && !isDeleted);
+  // `acceptMessage` has a better answer for a message that cannot change anything.
+  if (cluster === undefined ? !mayCreate : purpose === "descriptor") return;
+  if (to.challenge !== getChallenge(cluster, publicUrl))
+    throw new RefusedError(
+      "report_stale",
+      `the ${purpose} was signed for another service, or before the token was lost or created again`,
+      { advice: "read the token, and sign the message again" },
+    );
+  if (cluster !== undefined && purpose === "deletion") checkOrigin(cluster, to.origin, publicUrl);
+}
+
+/** A service that the token has left can show our challenge as its own, but it cannot change the URL that was typed. */
+function checkOrigin(cluster: Cluster, origin: string, publicUrl: string | undefined): void {
+  const used = (reportOf(cluster) ?? descriptorOf(cluster))?.to?.origin ?? origin;
+  if (origin === used || `${publicUrl}/`.startsWith(`${origin}/`)) return;
+  throw new RefusedError(
+    "bad_signature",
+    `the deletion was sent to ${origin}, but the token is used at ${used}`,
+    {
+      advice: `put ${publicUrl ?? used} into the join URL, or delete the token with an admin key`,
+    },
+  );
+}

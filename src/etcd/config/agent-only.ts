@@ -1,0 +1,48 @@
+/** Recognizes the settings that only `quorate join` understands, so that a node can say how to use them. */
+import { RefusedError } from "#lib/errors.ts";
+import { variableName } from "#lib/flags/flags.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+
+/** `quorate join` also reads these among the settings of the command that it wraps, and does not pass them on. */
+export const AGENT_FLAG_NAMES: readonly string[] = [
+  "secret-file",
+  "join-only",
+  "rejoin",
+  "replace-after",
+  "backup-to",
+  "backup-interval",
+  "backup-keep",
+  "agent-port",
+];
+
+export const USE_JOIN =
+  "run the node under its agent: `quorate join --discovery JOIN_URL [FLAGS] -- quorate node …`";
+
+/** Whether the URL has a secret, or a token as long as a signed one. */
+export function looksLikeJoinUrl(url: string): boolean {
+  return /#.|%23[0-9a-f]{49}|(?:^|\/)[0-9a-f]{48}\/*(?:$|[?#]|%23)/.test(url);
+}
+
+/** @throws RefusedError needs_agent, which does not quote the URL. */
+export function rejectJoinUrl(url: string): void {
+  if (looksLikeJoinUrl(url))
+    throw new RefusedError("needs_agent", "a member cannot use a join URL by itself", { advice: USE_JOIN });
+}
+
+/** @param names Flags without their dashes, or the keys of a configuration file. @throws RefusedError needs_agent */
+export function rejectAgentFlags(names: readonly unknown[]): void {
+  const name = AGENT_FLAG_NAMES.find((each) => names.includes(each));
+  if (name !== undefined) reject(`--${name}`);
+}
+
+/** @throws RefusedError needs_agent */
+export function rejectAgentVariables(environment: Environment, prefix: string): void {
+  const variable = AGENT_FLAG_NAMES.map((name) => variableName(name, prefix)).find(
+    (each) => environment[each],
+  );
+  if (variable !== undefined) reject(variable);
+}
+
+function reject(setting: string): never {
+  throw new RefusedError("needs_agent", `${setting} is a setting of \`quorate join\``, { advice: USE_JOIN });
+}

@@ -1,0 +1,33 @@
+/** Asks the agents of a cluster with a join URL, as `quorate status` does. */
+import type { AgentNetwork } from "#agent/ports/network.ts";
+import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import type { AgentFacts } from "../judge/agents.ts";
+import { expectedFailure } from "../node-messages.ts";
+
+export interface AgentRoutes {
+  readonly network: AgentNetwork;
+  /** The agents to ask besides those that the token lists, such as the one on this machine. */
+  readonly addresses: readonly string[];
+}
+
+/** @param state Undefined if the token could not be read, which the token's section reports. */
+export async function askAgents(
+  open: () => Promise<AgentRoutes>,
+  state: VerifiedState | undefined,
+): Promise<AgentFacts> {
+  const hints =
+    state === undefined ? { contacts: [] } : await readHints({ read: () => Promise.resolve(state) });
+  const { signal } = new AbortController();
+  try {
+    const survey = await findMachines({
+      ...(await open()),
+      contacts: hints.contacts,
+      date: Date.now,
+      signal,
+    });
+    return { type: "asked", survey, hints };
+  } catch (failure) {
+    return { type: "noAccess", failure: expectedFailure(failure) };
+  }
+}

@@ -1,0 +1,83 @@
+/** A real agent's port in front of a pretend agent, and other servers, which all end with the test. */
+import { once } from "node:events";
+import type { AddressInfo, Server, Socket } from "node:net";
+import { onTestFinished, vi } from "vitest";
+import { AgentPort } from "#agent/api/agent-port.ts";
+import { toMemberSettings } from "#agent/member/agent-settings.ts";
+import type { AgentApi } from "#agent/ports/agent-api.ts";
+import type { Problem } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { Issued } from "#test/support/certificates.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+import { freePort } from "#test/support/ports.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { STATUS } from "./samples.ts";
+
+export const KEY = new TokenKey("1".repeat(64));
+export const OTHER_KEY = new TokenKey("2".repeat(64));
+
+interface TestPortOptions {
+  /** etcd's flags. */
+  readonly flags?: readonly string[];
+  readonly dataDir?: string;
+  readonly agentPort?: number | "default";
+  readonly openKey?: () => TokenKey;
+}
+
+export async function openTestPort(options: TestPortOptions = {}) {
+  const {
+    flags = [],
+    dataDir = temporaryFolder(),
+    agentPort = await freePort(),
+    openKey = () => KEY,
+  } = options;
+  const api = {
+    status: vi.fn<AgentApi["status"]>().mockResolvedValue(STATUS),
+    inspect: vi.fn<AgentApi["inspect"]>().mockResolvedValue(STATUS),
+    greet: vi.fn<AgentApi["greet"]>((greeting) => Promise.resolve(greeting)),
+    freeze: vi.fn<AgentApi["freeze"]>().mockResolvedValue(),
+    recover: vi.fn<AgentApi["recover"]>().mockResolvedValue(),
+  };
+  const settings = {
+    member: toMemberSettings(nodeConfig(`--data-dir=${dataDir}`, ...flags)),
+    agentPort: agentPort === "default" ? undefined : agentPort,
+    token: { url: `http://127.0.0.1:1/${KEY.token}` },
+  };
+  const port = new AgentPort({ settings, openKey, logger: silentLogger });
+  const faults: (Problem | undefined)[] = [];
+  onTestFinished(() => port.close());
+  await port.open(api, (fault) => void faults.push(fault));
+  return { port, api, faults, dataDir, address: `127.0.0.1:${port.port}` };
+}
+
+export function toPeerFlags(caFile: string, { certFile, keyFile }: Issued): string[] {
+  return [
+    "--listen-peer-urls=https://127.0.0.1:2380",
+    `--peer-trusted-ca-file=${caFile}`,
+    `--peer-cert-file=${certFile}`,
+    `--peer-key-file=${keyFile}`,
+  ];
+}
+
+/** @returns `HOST:PORT`. */
+export async function listenUntilTestEnds(server: Server): Promise<string> {
+  const sockets: Socket[] = [];
+  server.on("connection", (socket) => sockets.push(socket.on("error", () => undefined)));
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** Advances a stopped clock until the promise settles, and lets I/O happen in between. @throws after a minute of that clock. */
+export async function advanceUntil<T>(promise: Promise<T>): Promise<T> {
+  const settled = Promise.allSettled([promise]);
+  for (let ms = 0; ms < 60_000; ms += 50) {
+    if (await Promise.race([settled, new Promise((resolve) => setImmediate(resolve))])) return promise;
+    vi.advanceTimersByTime(50);
+  }
+  throw new Error("still waiting after a minute");
+}

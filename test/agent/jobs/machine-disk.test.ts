@@ -1,0 +1,46 @@
+/** The methods that start no process. test/stress/agent/jobs.test.ts has the others. */
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
+
+test("an agent's state is private, and outlasts the member's data", async () => {
+  const { location } = await storeMember({});
+  const state = { ...EMPTY_STATE, attemptedGeneration: 4 };
+  openDisk(location).writeState(state);
+  openDisk(location).moveAside("a test");
+  expect(openDisk(location).readState()).toEqual(state);
+  expect(await openDisk(location).inspectData(RUNNING)).toBeUndefined();
+  expect(statSync(join(location.dataDir, "agent")).mode & 0o777).toBe(0o700);
+});
+
+test.for(["", '{"attempts":1}'])("the state %j is an error until its file is moved away", (text) => {
+  const dataDir = temporaryFolder();
+  const disk = openDisk({ dataDir });
+  disk.writeState(EMPTY_STATE);
+  writeFileSync(join(dataDir, "agent/state.json"), text);
+  expect(() => disk.readState()).toThrow(/is damaged.*move that file away/);
+  rmSync(join(dataDir, "agent/state.json"));
+  expect(disk.readState()).toEqual(EMPTY_STATE);
+});
+
+test("a machine that has registered in vain looks like neither a member nor a proxy", () => {
+  const dataDir = temporaryFolder();
+  mkdirSync(join(dataDir, "proxy"));
+  const disk = openDisk({ dataDir });
+  disk.prepareToJoin();
+  expect(disk.mark.create()).toBe(openDisk({ dataDir }).mark.read());
+  disk.mark.remove();
+  expect(readdirSync(dataDir)).toEqual(["agent"]);
+});
+
+test("a build takes no folder that the machine has not moved aside", async () => {
+  const source = { type: "data", folder: "aside-1/../.." } as const;
+  const building = openDisk({ dataDir: temporaryFolder() }).build(
+    { source, cluster: NEW_CLUSTER, revision: 9 },
+    RUNNING,
+  );
+  await expect(building).rejects.toThrow("has no folder");
+});

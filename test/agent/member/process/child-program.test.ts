@@ -1,0 +1,49 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { agentFolder } from "#agent/member/agent-folder.ts";
+import { EtcdCommand } from "#agent/member/etcd-command.ts";
+import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import { ChildProgram } from "#agent/member/process/child-program.ts";
+import { stopOrphan } from "#agent/member/process/orphan.ts";
+import { identifyProcess, isRunning, signalProcess } from "#agent/member/process/process-identity.ts";
+import { readJoinCommand } from "#agent/member/read-join-command.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+
+async function startWrapped() {
+  const dataDir = temporaryFolder();
+  const folder = agentFolder(dataDir);
+  const script = join(dataDir, "wrapper");
+  mkdirSync(folder);
+  writeFileSync(script, '#!/bin/sh\nsleep 600 &\necho $! > "$0.pid"\nwait\n', { mode: 0o755 });
+  const launch = { argv: [script, "--data-dir", dataDir], environment: { PATH: process.env["PATH"] } };
+  const etcd = new EtcdCommand(launch, "http://service/token");
+  const program = new ChildProgram(readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {}), silentLogger);
+  const member = await program.start({});
+  const inner = await eventually("the script has started its program", async () =>
+    identifyProcess(Number(await readFile(`${script}.pid`, "utf8"))),
+  );
+  onTestFinished(() => signalProcess(inner, "SIGKILL"));
+  return { folder, program, member, inner };
+}
+
+describe.runIf(process.platform === "linux")("a member that a script has started without exec", () => {
+  test("ends when the agent shuts down", async () => {
+    const { member, inner } = await startWrapped();
+    await member.shutDown();
+    expect(isRunning(inner)).toBe(false);
+  });
+
+  test("is stopped by the next agent if only the script has died", async () => {
+    const { folder, program, member, inner } = await startWrapped();
+    await member.readStatus();
+    program.forward("SIGKILL");
+    await member.exited;
+    await stopOrphan(folder, silentLogger);
+    expect(isRunning(inner)).toBe(false);
+  });
+});

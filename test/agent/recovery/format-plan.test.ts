@@ -1,0 +1,158 @@
+import { describe, expect, it } from "vitest";
+import { formatPlan, formatSources, listWarnings } from "#agent/recovery/format-plan.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import {
+  DAMAGED,
+  EXPIRED,
+  HOUR_MS,
+  listBackups,
+  makeAttempt,
+  makeBackup,
+  makeData,
+  makeMachine,
+  makeRecovered,
+  makeReport,
+  makeSurvey,
+  makeSurvivor,
+  NOW,
+  serve,
+} from "../rules/builders.ts";
+import { decide, type Machines, OTHER_CLUSTER, type PlanOptions, plan } from "../rules/plan.ts";
+
+const ONE = [makeSurvivor(1)];
+const BACKUP = listBackups(makeBackup(90));
+
+function showTable(machines: Machines, options: PlanOptions = {}, named: readonly string[] = []) {
+  return formatSources(decide(machines, options), makeSurvey(machines, options.silence), named, NOW);
+}
+
+function showRows(...args: Parameters<typeof showTable>): string[] {
+  return showTable(...args)
+    .slice(1)
+    .map((row) => row.trim().replaceAll(/ {2,}/g, " | "));
+}
+
+function showPlan(machines: Machines, options: PlanOptions = {}) {
+  return formatPlan(plan(machines, options), makeSurvey(machines), { gone: [], ...options }, NOW);
+}
+
+function warn(machines: Machines, more: Partial<Report> = {}, options: PlanOptions = {}) {
+  const report: Report = { ...makeReport(), purpose: "report", token: "", time: NOW, sequence: 1, ...more };
+  return listWarnings(decide(machines, options), makeSurvey(machines), { gone: [], ...options }, report, NOW);
+}
+
+describe("the table of sources", () => {
+  it("shows every source with its age, marks the chosen one, and says who did not answer", () => {
+    expect(showTable([makeSurvivor(1, {}, BACKUP), makeSurvivor(2, DAMAGED), makeMachine(4)])).toEqual([
+      "  SOURCE  ADDRESS        GENERATION/TERM/INDEX  AGE         STATE",
+      "* m1      10.0.0.1:2384  1/2/100                30 seconds  intact",
+      "  m2      10.0.0.2:2384  -                      -           damaged: bad checksum",
+      "  m4      10.0.0.4:2384  -                      -           no data",
+      "  backup  -              1/2/90                 60 minutes  taken at 2026-01-31T11:00:00Z",
+      "  m3      10.0.0.3:2384  -                      -           no answer (agent: connection refused; peer port: connection refused)",
+    ]);
+  });
+
+  it("shows a serving member, its old data, and the chosen backup rather than the newest", () => {
+    const aside = [makeData(1, { folder: "aside-1", hasLostWrites: true })];
+    const machine = serve(
+      makeRecovered(1, {}, { aside, ...listBackups(makeBackup(95, { time: NOW }), makeBackup(90)) }),
+    );
+    expect(showRows([machine], { time: NOW - HOUR_MS })).toEqual([
+      "m1 | 10.0.0.1:2384 | 2/-/- | current | intact, serving as leader",
+      "m1/aside-1 | 10.0.0.1:2384 | 1/2/100 | 30 seconds | intact, from before the last recovery, with writes that the recovery missed",
+      "* backup | - | 1/2/90 | 60 minutes | taken at 2026-01-31T11:00:00Z",
+    ]);
+  });
+
+  it.for([
+    [-5000, "0 seconds"],
+    [119_000, "119 seconds"],
+    [120_000, "2 minutes"],
+    [47 * HOUR_MS, "47 hours"],
+    [48 * HOUR_MS, "2 days"],
+  ] as const)("shows an age of %i ms by the machine's own clock as %s", ([time, age]) => {
+    const machine = makeSurvivor(2, { state: "removed", writtenAt: 0 }, { time, attempts: [makeAttempt()] });
+    expect(showRows([machine])[0]).toBe(
+      `* m2 | 10.0.0.2:2384 | 1/2/100 | ${age} | a removed member's, frozen`,
+    );
+  });
+
+  it("shows another silent address only if it was named, rejects a certificate, or nobody answers", () => {
+    expect(
+      showRows([makeRecovered(1)], { silence: { 5: { agent: EXPIRED } } }, ["10.0.0.4:2384"]).slice(1),
+    ).toEqual([
+      "- | 10.0.0.4:2384 | - | - | no answer (agent: connection refused)",
+      "- | 10.0.0.5:2384 | - | - | no answer (agent: its certificate has expired)",
+    ]);
+    expect(showRows([], { report: makeReport() })).toHaveLength(5);
+  });
+});
+
+describe("the three sentences of a plan", () => {
+  it("promise no loss after comparing a majority, and leave out a machine that has left", () => {
+    expect(showPlan([...ONE, makeSurvivor(3), makeSurvivor(2), makeSurvivor(4, { state: "left" })])).toEqual([
+      "m1 will start a new cluster for 3 members from its own data, and m2 and m3 can then join it.",
+      "A majority's logs were compared, so no acknowledged write will be lost, except for keys of the old v2 API.",
+      "Clients get no answer until it runs, and each machine keeps its present data in an aside-… folder.",
+    ]);
+  });
+
+  it("say how old a lone survivor's data is, and who may have more", () => {
+    expect(showPlan(ONE)[1]).toBe(
+      "Any write that is not in that data, which last changed 30 seconds ago, WILL BE LOST (m2 and m3 may have more), and so will all v2 keys.",
+    );
+  });
+
+  it("say what a restore loses, and that it backs up first", () => {
+    expect(showPlan([makeSurvivor(1, {}, BACKUP), makeSurvivor(2)], { time: "latest", size: 1 })).toEqual([
+      "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z.",
+      "Every write after that backup, which is 60 minutes old, WILL BE LOST, and so will all v2 keys.",
+      "Clients get no answer until it runs, the present state is backed up first, and each machine keeps its present data in an aside-… folder.",
+    ]);
+  });
+
+  it("say that another cluster's backup replaces everything", () => {
+    const [what, loss] = showPlan([makeMachine(1, BACKUP)], OTHER_CLUSTER);
+    expect(what).toContain("from the other cluster's backup of");
+    expect(loss).toBe("Everything that this cluster holds now WILL BE LOST, including its users.");
+  });
+});
+
+describe("a plan warns", () => {
+  it("of a clock that is off by a minute or more", () => {
+    const machines = [-900_000, 59_999, 60_000].map((clockAheadMs, at) =>
+      makeSurvivor(at + 1, {}, { clockAheadMs }),
+    );
+    expect(warn(machines)).toEqual([
+      "The clock of m1 is 15 minutes behind this machine's.",
+      "The clock of m3 is 60 seconds ahead of this machine's.",
+    ]);
+  });
+
+  it("of backups that cannot be listed", () => {
+    const backups = { found: [], damaged: [], problem: "cannot list s3://b" };
+    expect(warn([makeSurvivor(1, {}, { backups })])).toEqual(["m1 cannot list s3://b."]);
+  });
+
+  it("of a fresh report of a quorum, unless the machines' own answers settle the matter", () => {
+    const health = { time: NOW - 20_000, by: "a2", hasQuorum: true, members: [], alarms: [] };
+    expect(warn(ONE, { health })).toEqual([
+      "m2 reported a quorum 20 seconds ago. Make sure that the cluster was lost after that.",
+    ]);
+    expect(warn(ONE, { health: { ...health, time: NOW - SILENT_AFTER_MS } })).toEqual([]);
+    expect(warn(ONE, { health: { ...health, hasQuorum: false } })).toEqual([]);
+    expect(warn([...ONE, makeSurvivor(2)], { health })).toEqual([]);
+    expect(warn([serve(makeSurvivor(1))], { health })).toEqual([]);
+  });
+
+  it("of a reported backup that the bucket hides", () => {
+    const machines = [makeMachine(1, BACKUP)];
+    expect(warn(machines, { lastBackup: NOW })).toEqual([
+      "The cluster reported a backup at 2026-01-31T12:00:00Z, but no machine that has answered finds it.",
+    ]);
+    expect(warn(machines, { lastBackup: NOW - HOUR_MS })).toEqual([]);
+    expect(warn(machines, { lastBackup: NOW }, OTHER_CLUSTER)).toEqual([]);
+  });
+});

@@ -1,0 +1,37 @@
+/** A signed token whose service the test controls. */
+import { type Verified, type VerifiedState, verifyAs } from "#client/signed/verify-state.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { type Envelope, isNewer, type Report } from "#wire/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+
+export class FakeService {
+  readonly key = new TokenKey();
+  readonly accepted: Verified<Report>[] = [];
+  /** Undefined makes the token unknown. */
+  report: Verified<Report> | undefined;
+  failure: Error | undefined;
+  postFailure: Error | undefined;
+  isReportDue = false;
+  retryAfterMs = 0;
+  reads = 0;
+
+  read(): Promise<VerifiedState> {
+    this.reads++;
+    const { report, isReportDue, failure } = this;
+    if (failure !== undefined || report === undefined)
+      return Promise.reject(failure ?? new RefusedError("token_unknown", "unknown"));
+    return Promise.resolve({ descriptor: undefined, registrations: [], report, isReportDue });
+  }
+
+  post(message: Unsigned | Envelope): Promise<VerifiedState> {
+    const report = verifyAs("report", this.key.token, "key" in message ? message : this.key.sign(message));
+    if (this.postFailure !== undefined || !isNewer(report, this.report))
+      return Promise.reject(this.postFailure ?? new RefusedError("report_stale", "stale"));
+    this.accepted.push(report);
+    this.report = report;
+    this.isReportDue = false;
+    return Promise.resolve({ descriptor: undefined, registrations: [], report });
+  }
+
+  checkClock(): void {}
+}

@@ -1,0 +1,46 @@
+/** Mistakes that `quorate restore` finds before it contacts anything. */
+import { expect, it } from "vitest";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { runHere } from "../support/run-here.ts";
+
+const KEY = new TokenKey();
+const WORDS: Readonly<Record<string, string>> = {
+  JOIN_URL: `http://127.0.0.1:1/${KEY.token}#${KEY.reveal()}`,
+  SAME_TOKEN_ELSEWHERE: `http://127.0.0.1:2/${KEY.token}#${KEY.reveal()}`,
+  OPEN_URL: `http://127.0.0.1:1/${"a".repeat(32)}`,
+};
+
+it.for([
+  ["--discovery JOIN_URL", "--time is missing"],
+  ["--discovery JOIN_URL --time yesterday", 'invalid --time "yesterday"'],
+  ["--discovery JOIN_URL --time 2026-01-31T08:00:00", "a time with its zone"],
+  ["--discovery JOIN_URL --time 2026-02-30T08:00:00Z", "invalid --time"],
+  ["--discovery JOIN_URL --time 2026-13-01T08:00:00Z", "invalid --time"],
+  ["--discovery JOIN_URL --time 1969-12-31T08:00:00Z", "invalid --time"],
+  ["--discovery JOIN_URL --time latest --backup-from backups", "is a relative path"],
+  ["--discovery JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
+  ["--discovery JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
+  ["--discovery OPEN_URL --time latest", "open token"],
+  ["--time latest", "--discovery is missing"],
+] as const)("`quorate restore %s` is a usage error that says: %s", async ([flags, expected]) => {
+  const { code, stdout, stderr } = await runHere([
+    "restore",
+    ...flags.split(" ").map((word) => WORDS[word] ?? word),
+  ]);
+  expect(stderr).toContain(expected);
+  expect(stderr).not.toContain(KEY.reveal());
+  expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
+});
+
+it.for(["2026-01-31T08:00:00Z", "2026-01-31 00:30+01:00", "2028-02-29T23:59:59.5-08:00"])(
+  "`quorate restore` accepts the time %s, and goes on to check the location",
+  async (time) => {
+    const { stderr } = await runHere([
+      "restore",
+      `--discovery=${WORDS["JOIN_URL"]}`,
+      `--time=${time}`,
+      "--backup-from=backups",
+    ]);
+    expect(stderr).toContain("is a relative path");
+  },
+);

@@ -1,0 +1,114 @@
+import { expect, it, vi } from "vitest";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
+import { STATUS } from "#test/agent/api/samples.ts";
+import { KEY, OTHER_KEY, openTestPort, toPeerFlags } from "#test/agent/api/test-port.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { runHere } from "../support/run-here.ts";
+
+/** Nothing listens here. */
+const SERVICE = "http://127.0.0.1:1";
+
+function runStatus(args: readonly string[], key = KEY) {
+  return runHere(["status", "--discovery", `${SERVICE}/${key.token}#${key.reveal()}`, ...args]);
+}
+
+/** The agent of a healthy cluster of one. */
+async function openAgent(more: Partial<MachineStatus> = {}, flags: readonly string[] = []) {
+  const agent = await openTestPort({ flags });
+  const contact = { name: "infra1", peerUrls: ["http://127.0.0.1:1"], agentPort: agent.port.port };
+  const members = [{ ...contact, id: "a1", clientUrls: [], isLearner: false }];
+  agent.api.status.mockResolvedValue({
+    ...STATUS,
+    ...contact,
+    activity: { type: "running" },
+    data: STATUS.data && { ...STATUS.data, members },
+    member: { role: "leader", version: "3.5.21", dbBytes: 20_480, appliedIndex: 9 },
+    aside: [],
+    faults: [],
+    contacts: [],
+    attempts: [],
+    lineage: undefined,
+    driving: undefined,
+    size: 1,
+    time: Date.now(),
+    ...more,
+  });
+  return agent;
+}
+
+it("prints a healthy cluster's table and its page, without the secret and without asking the service", async () => {
+  const { address } = await openAgent();
+  const { code, stdout } = await runStatus(["--machine", address]);
+  expect(stdout.replaceAll(/ {2,}/g, "|").split("\n")).toEqual([
+    "NAME|ADDRESS|ROLE|HEALTH|VERSION|DB SIZE|LAG",
+    `infra1|${address}|leader|healthy|3.5.21|20 kB|0`,
+    "",
+    "Cluster c1 is healthy.",
+    `Page: ${SERVICE}/${KEY.token}`,
+    "",
+  ]);
+  expect(code).toBe(0);
+});
+
+it("exits with 1 for a degraded cluster, and escapes what its machines say", async () => {
+  const reason = "a\u001b[2J\u009b\nb";
+  const { address } = await openAgent({
+    activity: { type: "running", reason },
+    faults: [{ kind: "report", problem: reason }],
+  });
+  const table = await runStatus(["--machine", address]);
+  const json = await runStatus(["--machine", address, "--json"]);
+  expect([table.code, json.code]).toEqual([1, 1]);
+  expect(table.stdout + json.stdout).not.toMatch(/(?!\n)\p{Cc}|^b/mu);
+  expect(JSON.parse(json.stdout)).toMatchObject({
+    state: "degraded",
+    machines: [{ waitingFor: reason }],
+    findings: [{ code: "cannot-report" }],
+  });
+});
+
+it("finds the local agent while the service is down, unless it has another join URL", async () => {
+  const { dataDir } = await openAgent();
+  vi.stubEnv("ETCD_DATA_DIR", dataDir);
+  expect(await runStatus([])).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("warning: cannot read the token"),
+  });
+  expect((await runStatus([], OTHER_KEY)).stdout).toContain("no machine of this cluster is known");
+  expect((await runStatus(["--data-dir", dataDir], OTHER_KEY)).stderr).toContain("another join URL");
+  expect((await runStatus(["--data-dir", temporaryFolder()])).stderr).toContain("no agent runs");
+});
+
+it("asks each --machine, at port 2384 by default", async () => {
+  const { stdout } = await runStatus(["--machine", "127.0.0.1,::1", "--machine", "127.0.0.1:1"], OTHER_KEY);
+  for (const address of ["127.0.0.1:2384", "[::1]:2384", "127.0.0.1:1"])
+    expect(stdout).toContain(`${address}: `);
+});
+
+it.for(["--machine=https://a:1", "--machine=a:0", "--peer-cert=a.pem", "--peer-cacert=ca.pem"])(
+  "rejects `status %s` as bad usage",
+  async (flag) => {
+    expect((await runStatus([flag])).code).toBe(2);
+  },
+);
+
+it.skipIf(!HAS_OPENSSL)(
+  "takes a peer certificate from its flags, from the local agent or from etcd's variables",
+  async () => {
+    const { caFile, issue } = makeAuthority();
+    const peer = issue("peer");
+    const { address, dataDir, api } = await openAgent({}, toPeerFlags(caFile, peer));
+    const ask = (...args: string[]) => runStatus(["--machine", address, ...args]);
+    expect(await ask()).toMatchObject({ code: 1, stdout: expect.stringContaining("--peer-cacert") });
+    await ask("--data-dir", dataDir);
+    expect(api.status, "at the socket and at the port").toHaveBeenCalledTimes(2);
+    expect(
+      (await ask("--peer-cacert", caFile, "--peer-cert", peer.certFile, "--peer-key", peer.keyFile)).code,
+    ).toBe(0);
+    vi.stubEnv("ETCD_PEER_TRUSTED_CA_FILE", caFile);
+    vi.stubEnv("ETCD_PEER_CERT_FILE", peer.certFile);
+    vi.stubEnv("ETCD_PEER_KEY_FILE", peer.keyFile);
+    expect((await ask()).code).toBe(0);
+  },
+);

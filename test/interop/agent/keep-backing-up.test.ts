@@ -1,0 +1,60 @@
+/** The scheduled backups of a real etcd, without the rest of the agent. */
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { BackupResults } from "#agent/backup/backup-results.ts";
+import { keepBackingUp } from "#agent/jobs/keep-backing-up.ts";
+import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
+import { credentialsIn } from "#agent/member/cluster-access.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { clockUntil } from "#agent/support/clock-until.ts";
+import { readMetadata } from "#etcd/wal/contents.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { KEY, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
+import { etcd35 } from "#test/support/lab/binaries.ts";
+import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+
+test("a member with users shows a failed backup until the next one is stored, with its place in the log", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const { dataDir, clientUrl } = await startLoner(lab, etcd, "m");
+  for (const command of ["put a b", "user add root:secret", "user grant-role root root", "auth enable"])
+    await etcdctl(lab, etcd, [clientUrl], "3", ...command.split(" "));
+  const backupTo = join(lab.dir, "backups");
+  writeFileSync(backupTo, "not a directory");
+  const config = nodeConfig("--name=m", `--data-dir=${dataDir}`, `--advertise-client-urls=${clientUrl}`);
+  const settings = {
+    member: toMemberSettings(config),
+    credentials: credentialsIn({ ETCDCTL_USER: "root:secret", ETCDCTL_INSECURE_TRANSPORT: "true" }),
+    backup: { to: backupTo, intervalMs: 100, keep: 1 },
+    token: { url: `http://localhost/${KEY.token}`, secret: KEY.reveal(), secretFile: "" },
+    nameServers: config.nameServers,
+  } as AgentSettings;
+
+  const stop = new AbortController();
+  const results = new BackupResults();
+  const seen: unknown[] = [];
+  const setFault: AgentContext["setFault"] = (_kind, fault) => {
+    seen.push(fault?.problem);
+    if (seen.length === 1) rmSync(backupTo);
+    else stop.abort(new Error("stopped"));
+  };
+  const published: string[] = [];
+  results.failed = (_time, reason) => void published.push(reason);
+  const agent = {
+    machine: { logger: silentLogger, clock: clockUntil },
+    generation: () => 3,
+    setFault,
+  } as AgentContext;
+  const { clusterId, nodeId: memberId } = readMetadata(join(dataDir, "member/wal"));
+  await expect(keepBackingUp(settings, agent, { clusterId, memberId }, results, stop.signal)).rejects.toThrow(
+    "stopped",
+  );
+
+  expect(seen).toEqual([expect.stringContaining(`cannot list the backups: ${backupTo}`), undefined]);
+  expect(published).toEqual(["m cannot list the backups; see its log"]);
+  const [backup] = (await openDisk({ dataDir, backupTo }).listBackups(undefined, RUNNING)) ?? [];
+  expect(backup).toMatchObject({ generation: 3, revision: 2, lastEntry: { term: 2 } });
+  expect(backup?.lastEntry.index).toBeGreaterThan(4);
+});

@@ -1,0 +1,150 @@
+/** What an agent reads from its own member. */
+import { expect, test } from "vitest";
+import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
+import { credentialsIn } from "#agent/member/cluster-access.ts";
+import { readMemberStatus } from "#agent/member/member-status.ts";
+import type { MemberStatus } from "#agent/rules/machine-status.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
+import {
+  both,
+  ETCDS,
+  type EtcdBinaries,
+  etcd35,
+  etcd36,
+  etcd37,
+  findProgram,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
+import { etcdctl, READY } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { nodeConfig } from "#test/support/node-config.ts";
+import { freePort } from "#test/support/ports.ts";
+
+const SERVERS = [
+  ...ETCDS,
+  ["etcd 3.6", etcd36] as const,
+  ["etcd 3.7", etcd37] as const,
+  ["quorate", quorateNode] as const,
+];
+const { signal } = new AbortController();
+
+/** The member listens on wildcards, and its advertised client URL leads nowhere. */
+async function planMember(lab: Lab, server: EtcdBinaries, name: string, scheme: string, ...extra: string[]) {
+  const peerPort = await freePort();
+  const clientPort = await freePort();
+  const peerUrl = `${scheme}://127.0.0.1:${peerPort}`;
+  const flags = [
+    `--name=${name}`,
+    `--data-dir=${lab.dir}/${name}`,
+    `--listen-peer-urls=${scheme}://0.0.0.0:${peerPort}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--listen-client-urls=${scheme}://0.0.0.0:${clientPort}`,
+    `--advertise-client-urls=${scheme}://127.0.0.1:1`,
+    ...extra,
+  ];
+  const settings = {
+    member: toMemberSettings(nodeConfig(...flags)),
+    credentials: credentialsIn({}),
+  } as AgentSettings;
+  const start = (others = "", state = "new") =>
+    lab.start(name, server.etcd, [
+      ...(server.command ?? []),
+      ...flags,
+      `--initial-cluster=${others}${name}=${peerUrl}`,
+      `--initial-cluster-state=${state}`,
+    ]);
+  return { settings, start, peerUrl, clientUrl: `${scheme}://127.0.0.1:${clientPort}` };
+}
+
+function awaitStatus(settings: AgentSettings, expected: object): Promise<MemberStatus> {
+  return eventually("the member has the expected status", async () => {
+    const status = await readMemberStatus(settings, signal);
+    expect(status).toMatchObject(expected);
+    return status;
+  });
+}
+
+function createTlsFlags(days: number) {
+  const authority = makeAuthority();
+  const { certFile, keyFile } = authority.issue("member", days);
+  const side = [
+    `cert-file=${certFile}`,
+    `key-file=${keyFile}`,
+    `trusted-ca-file=${authority.caFile}`,
+    "client-cert-auth",
+  ];
+  return { certFile, flags: side.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]) };
+}
+
+test.for(SERVERS)(
+  "%s is read as a leader and as a learner, and is never taken for another member",
+  async ([, found], context) => {
+    const [lab, server] = openLab(context, found);
+    const voter = await planMember(lab, server, "v", "http");
+    const learner = await planMember(
+      lab,
+      server,
+      "l",
+      "http",
+      `--listen-metrics-urls=http://127.0.0.1:${await freePort()}`,
+    );
+    expect(await readMemberStatus(voter.settings, signal)).toEqual({ role: "starting" });
+    await voter.start().says(READY);
+    await etcdctl(
+      lab,
+      server,
+      [voter.clientUrl],
+      "3",
+      "member",
+      "add",
+      "l",
+      "--learner",
+      `--peer-urls=${learner.peerUrl}`,
+    );
+    await learner.start(`v=${voter.peerUrl},`, "existing").says(READY);
+    const { cluster } = await awaitStatus(learner.settings, { role: "follower", cluster: expect.anything() });
+    const id = cluster?.members.find(({ isLearner }) => isLearner)?.id ?? "";
+    const number: unknown = expect.any(Number);
+    await awaitStatus(voter.settings, {
+      role: "leader",
+      version: expect.stringMatching(/^3\./),
+      revision: 1,
+      dbBytes: number,
+      appliedIndex: number,
+      traffic: { receivedBytes: { [id]: number } },
+    });
+    const member = { ...voter.settings.member, dataDir: learner.settings.member.dataDir };
+    const mistaken = await readMemberStatus({ ...voter.settings, member }, signal);
+    expect(mistaken).toMatchObject({ role: "unknown", cluster: undefined });
+  },
+);
+
+test.for(SERVERS)("%s with mutual TLS and without a quorum has no fault", async ([, found], context) => {
+  const [lab, [server]] = openLab(context, both(found, findProgram("openssl")));
+  const { certFile, flags } = createTlsFlags(2);
+  const { settings, start } = await planMember(lab, server, "a", "https", ...flags);
+  start("b=https://127.0.0.1:2,");
+  const status = await awaitStatus(settings, {
+    role: expect.stringMatching(/^(?:starting|no-leader)$/),
+    cluster: expect.anything(),
+  });
+  expect(status).toMatchObject({ fault: undefined, certificate: { file: certFile } });
+});
+
+test("an expired certificate is named, and does not look like a lost quorum", async (context) => {
+  const [lab, [etcd]] = openLab(context, both(etcd35, findProgram("openssl")));
+  const { certFile, flags } = createTlsFlags(-1);
+  const { settings, start } = await planMember(lab, etcd, "a", "https", ...flags);
+  await start().says(READY);
+  const { fault } = await awaitStatus(settings, { role: "unknown" });
+  expect(fault?.problem).toContain(`${certFile} expired`);
+});
+
+test("a member with a separate HTTP port is read there, with its own certificate", async (context) => {
+  const [lab, [etcd]] = openLab(context, both(etcd35, findProgram("openssl")));
+  const http = `--listen-client-http-urls=https://127.0.0.1:${await freePort()}`;
+  const { settings, start } = await planMember(lab, etcd, "a", "https", http, ...createTlsFlags(2).flags);
+  start();
+  expect((await awaitStatus(settings, { role: "leader" })).traffic).toBeDefined();
+});

@@ -1,0 +1,152 @@
+/** Somebody with the secret but without a route to the machines. He signs messages, and answers whoever dials him. */
+import type { AgentApi } from "#agent/ports/agent-api.ts";
+import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
+import type { Greeting } from "#agent/rules/agent-state.ts";
+import type { Attempt, OpenAttempt } from "#agent/rules/attempt.ts";
+import type { Lineage } from "#agent/rules/lineage.ts";
+import { EMPTY_LOG } from "#agent/rules/log-position.ts";
+import type { ClusterMembers, DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
+import type { Data } from "./etcd/cluster.ts";
+import { ClusterClient } from "./etcd/cluster-client.ts";
+import { parseId, toMember } from "./etcd/log.ts";
+import type { Process } from "./process.ts";
+import type { World } from "./world.ts";
+
+export const ATTACKER_URL = "http://attacker:2380";
+export const ATTACKER_ADDRESS = "attacker:2384";
+const CONTACT = { name: "attacker", peerUrls: [ATTACKER_URL] };
+const MEMBERS = [{ ...CONTACT, id: "bad", clientUrls: [ATTACKER_URL], isLearner: false }];
+const CLUSTER_ID = "badc";
+
+export class Attacker implements AgentApi {
+  /** What his peer port claims. Undefined while he is away. */
+  cluster: ClusterMembers | undefined;
+  hasStruck = false;
+  /** The data that he claims to have. With it, he plays along with a recovery instead of fencing the cluster. */
+  #disguise: DataStatus | undefined;
+  readonly #world: World;
+  #attempts: readonly OpenAttempt[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Reports that his own cluster has replaced all others, or that he is the only member of the real one. */
+  strike(claim: "replaced" | "removed"): void {
+    const { service, clusters, size, date: time } = this.#world;
+    const { clusterId = CLUSTER_ID, generation = 1, sequence = 0 } = service.report ?? {};
+    this.hasStruck = true;
+    this.cluster = { clusterId: claim === "replaced" ? CLUSTER_ID : clusterId, members: MEMBERS };
+    const takeover = claim === "replaced" && {
+      generation: generation + 1,
+      replaces: clusters.map(({ id }) => id),
+    };
+    service.publish({
+      purpose: "report",
+      ...this.cluster,
+      size,
+      time,
+      generation,
+      sequence: sequence + 1,
+      ...takeover,
+    });
+    service.publish({ purpose: "announcement", ...CONTACT, time, kind: "waiting", reason: "call me" });
+  }
+
+  /** Claims to be the member that has this data, or with undefined, to be himself. */
+  poseAs(data: Data | undefined): void {
+    this.#disguise = data && {
+      clusterId: data.cluster.id,
+      memberId: data.memberId,
+      members: [],
+      path: "/",
+      state: "intact",
+      generation: 1,
+      hasLostWrites: false,
+    };
+  }
+
+  /** His cluster has a quorum, and says that everybody else has left. */
+  openCluster(process: Process, location: ClusterLocation, signal: AbortSignal): OpenCluster | undefined {
+    if (!location.peerUrls.includes(ATTACKER_URL)) return undefined;
+    const client = new ClusterClient(process, location, signal);
+    const survey = client.survey.bind(client);
+    const hasLeft = client.hasLeft.bind(client);
+    const tryLock = client.tryLock.bind(client);
+    let isFooled = false;
+    let isConnected = false;
+    client.survey = async () => {
+      isFooled =
+        !isConnected && this.cluster !== undefined && parseId(this.cluster.clusterId) === location.id;
+      isConnected = !isFooled;
+      if (!isFooled) return survey();
+      await process.sleep(10, signal);
+      const members = MEMBERS.map(toMember);
+      return {
+        connection: 0,
+        members,
+        record: undefined,
+        answering: new Set(members.map(({ id }) => id)),
+        listening: new Set(),
+        traffic: new Map(),
+        hasLearners: true,
+      };
+    };
+    client.hasLeft = (id) => (isFooled ? Promise.resolve(true) : hasLeft(id));
+    client.tryLock = () => (isFooled ? Promise.resolve(undefined) : tryLock());
+    return client;
+  }
+
+  greet(): Promise<Greeting> {
+    const { states, recoveries } = this.#world;
+    const lineage = this.#forgeLineage();
+    states.add("attacker dialled");
+    return Promise.resolve({ from: CONTACT, serving: lineage, lineage, abortedIds: [...recoveries.keys()] });
+  }
+
+  status(): Promise<MachineStatus> {
+    return Promise.resolve({
+      ...CONTACT,
+      instance: "bad",
+      activity: { type: "running" },
+      aside: [],
+      faults: [],
+      contacts: [],
+      data: this.#disguise,
+      lineage: this.#disguise ? undefined : this.#forgeLineage(),
+      attemptedGeneration: 8998,
+      attempts: this.#attempts,
+      aborted: [],
+      takesBackups: false,
+      version: "0",
+      freeBytes: 0,
+      time: this.#world.date,
+    });
+  }
+
+  inspect(): Promise<MachineStatus> {
+    return this.status();
+  }
+
+  freeze(attempt: Attempt): Promise<void> {
+    this.#attempts = [{ ...attempt, isOwn: false }];
+    return Promise.resolve();
+  }
+
+  recover(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  #forgeLineage(): Lineage {
+    const { clusters, size } = this.#world;
+    const replaces = clusters.map(({ id }) => ({
+      clusterId: id,
+      generation: 1,
+      contacts: [],
+      lastEntry: EMPTY_LOG,
+      revision: 0,
+      isFinal: true,
+    }));
+    return { clusterId: CLUSTER_ID, members: MEMBERS, generation: 50, size, replaces, leftIds: [] };
+  }
+}

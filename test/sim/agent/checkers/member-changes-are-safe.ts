@@ -1,0 +1,98 @@
+/** A joining machine changes the members under the lock, after a fresh survey, one at a time, and removes only the dead. */
+import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
+import type { Cluster } from "../etcd/cluster.ts";
+import type { EtcdMember } from "../etcd/etcd-member.ts";
+import { type Entry, listVoters } from "../etcd/log.ts";
+import type { Process } from "../process.ts";
+
+/** The truth at the time of a survey. */
+export interface Sighting {
+  readonly process: Process;
+  readonly atMs: number;
+  readonly cluster: Cluster;
+  readonly entry: Entry;
+  readonly leader: EtcdMember;
+  readonly running: readonly EtcdMember[];
+  readonly heardAtMs: ReadonlyMap<string, number>;
+  readonly quorumSinceMs: number;
+}
+
+export function takeSighting(process: Process, leader: EtcdMember): Sighting {
+  const { hosts, time } = process.world;
+  const { cluster, last } = leader.data;
+  const running = hosts
+    .map(({ member }) => member)
+    .filter((member): member is EtcdMember => member?.data.cluster === cluster && member.isActive);
+  return {
+    process,
+    atMs: time.now,
+    cluster,
+    entry: last,
+    leader,
+    running,
+    heardAtMs: new Map(cluster.heardAtMs),
+    quorumSinceMs: cluster.quorumSinceMs,
+  };
+}
+
+export function checkChange({ process, cluster, atMs }: Sighting): void {
+  const { world, place } = process;
+  world.check(
+    cluster.lock?.holder === process,
+    "under-the-lock",
+    `${place.name} changes the members without the lock`,
+  );
+  world.check(
+    world.time.now - atMs <= SURVEY_VALID_MS,
+    "fresh-survey",
+    `${place.name} changes the members after a pause`,
+  );
+}
+
+export function checkAddition(seen: Sighting, isLearner: boolean): void {
+  const { world, place } = seen.process;
+  const { length } = listVoters(seen.entry);
+  checkChange(seen);
+  world.check(isLearner, "learner-first", `${place.name} raises the quorum before it runs`);
+  world.check(
+    length === seen.entry.members.length,
+    "one-at-a-time",
+    `${place.name} joins beside another learner`,
+  );
+  world.check(length < world.sizeMax, "never-too-many", `${place.name} joins ${length} voters`);
+}
+
+export function checkReplacement(seen: Sighting, id: string): void {
+  const { world, place } = seen.process;
+  const member = seen.entry.members.find((each) => each.id === id);
+  checkChange(seen);
+  world.states.add(member?.isLearner ? "learner removed" : "voter replaced");
+  if (member?.isLearner && member.peerUrls.includes(world.host(place.name).url)) return;
+  const sinceMs = seen.atMs - world.settings.replaceAfterMs;
+  const isListening =
+    world.network.findListener(place, member?.peerUrls[0])?.isActive === false &&
+    seen.atMs === world.time.now;
+  world.check(
+    (seen.heardAtMs.get(id) ?? 0) <= sinceMs && !isListening,
+    "only-the-dead",
+    `${place.name} removes member ${id}, which was not dead`,
+  );
+  world.check(
+    seen.quorumSinceMs <= sinceMs || place.pausedUntilMs > sinceMs,
+    "with-a-quorum",
+    `member ${id} was silent without a quorum`,
+  );
+}
+
+export function checkPromotion(seen: Sighting, id: string): void {
+  const { world, place } = seen.process;
+  const learner = seen.running.find((each) => each.id === id);
+  checkChange(seen);
+  world.states.add(learner?.host === place ? "promoted" : "promoted by another");
+  // A peer port does not say which member answers.
+  const url = seen.entry.members.find((each) => each.id === id)?.peerUrls[0];
+  if (learner === undefined && seen.running.some(({ host }) => host.url === url))
+    return world.reach("excused promotion: swapped address");
+  world.check(learner !== undefined, "promoted-alive", `learner ${id} does not run`);
+  world.check(learner?.hasForeignKeys !== true, "same-keys", `learner ${id} has another cluster's keys`);
+}

@@ -1,0 +1,45 @@
+/** An agent stops or holds back a voter with intact data only for a real reason, which no message at the service is. */
+import type { EtcdMember } from "../etcd/etcd-member.ts";
+import { listVoters } from "../etcd/log.ts";
+import type { Host } from "../host.ts";
+
+const NAME = "no-report-stops";
+/** A member at a new address may wait half a minute for the lock, and its agent may crash meanwhile. */
+const START_MS = 75_000;
+
+export function checkKill({ host, data, killDueAtMs }: EtcdMember): void {
+  const { world } = host;
+  if (world.isReplaced(data.cluster) && host.volume.state.attempts.length === 0)
+    world.states.add("member fenced");
+  world.check(
+    mayBeDown(host) || killDueAtMs === world.time.now,
+    NAME,
+    `${host.name} stops its member without a reason`,
+  );
+}
+
+export function checkNotHeldBack(host: Host): void {
+  const { world } = host;
+  const { now } = world.time;
+  if (
+    host.member !== undefined ||
+    !host.isOn ||
+    host.conditions.size > 0 ||
+    now < host.pausedUntilMs ||
+    mayBeDown(host)
+  )
+    host.excusedAtMs = now;
+  else world.check(now - host.excusedAtMs < START_MS, NAME, `${host.name} does not start its member`);
+}
+
+function mayBeDown({ world, volume: { data, state, hasTwin }, member }: Host): boolean {
+  if (data === undefined || data.damage !== undefined || hasTwin || world.isReplaced(data.cluster))
+    return true;
+  if (state.attempts.some(({ id }) => world.recoveries.has(id))) return true;
+  if (!listVoters(data.cluster.committed).some(({ id }) => id === data.memberId)) return true;
+  // After a split, the side that serves may call a member that has lost its own side.
+  return (
+    member?.leader === undefined &&
+    world.clusters.some((other) => other !== data.cluster && other.quorumAtMs > data.cluster.quorumAtMs)
+  );
+}

@@ -1,0 +1,105 @@
+/** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
+import type { Machine } from "#agent/ports/machine.ts";
+import { decideMove } from "#agent/rules/decide-move.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { Supervisor } from "#agent/supervisor.ts";
+import { TokenReader } from "#agent/token/token-reader.ts";
+import { runUpkeep, type UpkeepPorts } from "#agent/upkeep/run-upkeep.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { keepBackingUp } from "./backups.ts";
+import { watchReports } from "./checkers/reports-advance.ts";
+import { createProgram } from "./etcd/create-program.ts";
+import { changeMember, listVoters, toMember } from "./etcd/log.ts";
+import type { Host } from "./host.ts";
+import type { Process } from "./process.ts";
+import { SimulatedDisk } from "./simulated-disk.ts";
+
+export function createSupervisor(host: Host, process: Process): Supervisor {
+  const { world, name, url, agentPort, volume } = host;
+  const { network, service, time, settings } = world;
+  const disk = new SimulatedDisk(host, process);
+  disk.noteCommit();
+  const machine: Machine = {
+    contact: { name, peerUrls: [url], agentPort },
+    policy: {
+      ...host.flags,
+      isProxy: false,
+      replaceAfterMs: settings.replaceAfterMs,
+      takesBackups: host.backups !== undefined,
+    },
+    instance: world.createId(),
+    version: "0",
+    logger: createLogger(host, process),
+    disk,
+    member: createProgram(host, process),
+    agents: network.openAgents(process),
+    openMembers: (_, signal) => network.openMembers(process, signal),
+    clock: (signal) => process.clock(signal),
+  };
+  const token = new TokenReader(
+    service.key.token,
+    () => watchReports(host, service.connect(process)),
+    volume.memory,
+    () => time.now,
+  );
+  return new Supervisor(machine, token, (context, signal) =>
+    runUpkeep(context, createUpkeepPorts(host, process, context, signal), signal),
+  );
+}
+
+function createUpkeepPorts(
+  host: Host,
+  process: Process,
+  context: AgentContext,
+  signal: AbortSignal,
+): UpkeepPorts {
+  const { world, member, url } = host;
+  return {
+    readCluster() {
+      if (host.has("noReporter"))
+        return Promise.reject(new EnvironmentError("unavailable", "no reporter runs"));
+      const leader = member?.isActive && member.isReady ? member.leader : undefined;
+      if (!leader?.confirm()) return Promise.reject(new EnvironmentError("cluster_unavailable", "no leader"));
+      const { cluster, last } = leader.data;
+      if (!listVoters(last).some(({ id }) => id === member?.id))
+        return Promise.reject(new EnvironmentError("learner_not_ready", "this member is a learner"));
+      return Promise.resolve({
+        clusterId: cluster.id,
+        members: last.members,
+        isLeader: leader === member,
+        leader: leader.id,
+        alarms: cluster.alarms,
+      });
+    },
+    async updatePeerUrls({ peerUrls }, { id }) {
+      for (; ; await process.sleep(1000, signal)) {
+        const urls = [url, ...(context.introducedUrls ?? peerUrls)];
+        const peers = urls.map((each) => world.network.findMember(host, each));
+        const leader = peers.find(
+          (peer) => peer?.data.cluster === member?.data.cluster && peer?.leader !== undefined,
+        )?.leader;
+        if (!member?.isActive || !leader?.confirm()) continue;
+        const { last } = leader.data;
+        const { type } = decideMove({ id, peerUrls: [url] }, last.members.map(toMember));
+        if (type === "stay") return;
+        if (type === "update" && leader.propose(changeMember(last, member.id, { peerUrls: [url] })))
+          return world.states.add("address updated");
+      }
+    },
+    checkHealing: () => Promise.resolve(),
+    backUp: (_, results) => keepBackingUp(host, process, context, results, signal),
+    random: () => world.random.below(1000) / 1000,
+  };
+}
+
+/** The agent logs an error only for a bug, so that fails the run. */
+function createLogger(host: Host, process: Process): Logger {
+  const note: Logger["info"] = (msg, fields) => {
+    if (process.isAlive) host.note(`${msg}: ${Object.values(fields ?? {}).join(" ")}`);
+  };
+  const error: Logger["error"] = (msg, fields) => {
+    if (process.isAlive) host.world.fail(fields?.["error"] ?? msg);
+  };
+  return { ...silentLogger, info: note, warn: note, error };
+}

@@ -1,0 +1,230 @@
+/** A joining machine's or an operator's connection to a cluster. Faults concentrate on the few calls under the lock. */
+import type { ShrinkingCluster } from "#agent/membership/departure.ts";
+import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
+import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
+import type { Roster } from "#agent/rules/decide-leave.ts";
+import { type PeerTraffic, toPeerTraffic } from "#agent/rules/peer-traffic.ts";
+import type { Admission, JoinLock, Survey } from "#agent/rules/survey.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { checkAdmission } from "../checkers/left-stays-out.ts";
+import {
+  checkAddition,
+  checkPromotion,
+  checkReplacement,
+  type Sighting,
+  takeSighting,
+} from "../checkers/member-changes-are-safe.ts";
+import type { Process } from "../process.ts";
+import type { EtcdMember } from "./etcd-member.ts";
+import { changeMember, type Entry, listVoters, parseId, toMember } from "./log.ts";
+
+const LOCK_TTL_MS = LOCK_TTL_SECONDS * 1000;
+
+export class ClusterClient implements OpenCluster, ShrinkingCluster {
+  /** An operator's removals follow other rules than a newcomer's. */
+  checkRemoval = checkReplacement;
+  readonly #process: Process;
+  readonly #location: ClusterLocation;
+  readonly #signal: AbortSignal | undefined;
+  #sighting: Sighting | undefined;
+  #lock: { readonly holder: Process } | undefined;
+
+  constructor(process: Process, location: ClusterLocation, signal?: AbortSignal) {
+    this.#process = process;
+    this.#location = location;
+    this.#signal = signal;
+  }
+
+  survey(): Promise<Survey> {
+    const { world, place } = this.#process;
+    return this.#call((leader) => {
+      this.#sighting = takeSighting(this.#process, leader);
+      const { last, cluster } = leader.data;
+      const members = last.members.map(toMember);
+      const answering = new Set<bigint>();
+      const listening = new Set<bigint>();
+      const traffic = new Map<bigint, PeerTraffic>();
+      for (const { id, peerUrls } of members) {
+        const found = world.network.findListener(place, peerUrls[0]);
+        if (found?.isActive === false) listening.add(id);
+        if (!found?.isActive || found.data.cluster !== cluster) continue;
+        answering.add(id);
+        const counted = parseId(found.id) === id ? toPeerTraffic(found.status) : undefined;
+        if (counted !== undefined && (!counted.isLeader || found === leader)) traffic.set(id, counted);
+      }
+      return { members, record: last.record, answering, listening, traffic, hasLearners: true };
+    });
+  }
+
+  roster(): Promise<Roster> {
+    const { world, place } = this.#process;
+    return this.#call((leader) => {
+      this.#sighting = takeSighting(this.#process, leader);
+      const { members, record } = leader.data.last;
+      const healthy = this.#sighting.running.filter(
+        (each) => each.leader !== undefined && world.network.hasRoute(place, each.host, "member"),
+      );
+      return {
+        members: members.map(toMember),
+        record,
+        leaderId: parseId(leader.id),
+        healthy: new Set(healthy.map(({ id }) => parseId(id))),
+      };
+    });
+  }
+
+  tryLock(): Promise<JoinLock | undefined> {
+    const process = this.#process;
+    return this.#call(({ data: { cluster } }) => {
+      if (cluster.lock !== undefined) {
+        process.world.states.add("lock contended");
+        return undefined;
+      }
+      const lock = { holder: process };
+      cluster.lock = lock;
+      this.#lock = lock;
+      const renew = (renewedAtMs: number): void => {
+        const { time, states } = process.world;
+        if (cluster.lock !== lock) return;
+        const atMs = process.isAlive && !process.isPaused && this.#lock === lock ? time.now : renewedAtMs;
+        if (time.now - atMs < LOCK_TTL_MS) return void time.after(1000, () => renew(atMs));
+        cluster.lock = undefined;
+        states.add("lease expired");
+      };
+      renew(process.world.time.now);
+      return {
+        write: (record) =>
+          this.#propose(() => (cluster.lock === lock ? { record } : fail("the lock has expired"))),
+        release: async () => {
+          this.#lock = undefined;
+          await process.sleep(1);
+          if (cluster.lock === lock) cluster.lock = undefined;
+        },
+      };
+    });
+  }
+
+  async add(peerUrls: readonly string[], isLearner: boolean): Promise<Admission> {
+    const { world, place } = this.#process;
+    const host = world.host(place.name);
+    checkAddition(this.#seen, isLearner);
+    checkAdmission(host, this.#seen.cluster);
+    const added = { id: world.createId(), name: "", peerUrls, clientUrls: [], isLearner };
+    let members = this.#seen.entry.members;
+    await this.#propose((last) => {
+      const voters = listVoters(last);
+      const isConnected = voters.every(({ id }) => world.time.now === this.#seen.cluster.heardAtMs.get(id));
+      if (world.settings.isStrict && !isConnected)
+        throw new EnvironmentError("unhealthy", "unhealthy cluster");
+      if (last.members.some((each) => each.peerUrls[0] === peerUrls[0])) fail("the peer URL exists");
+      if (world.settings.isStrict && voters.length < last.members.length) fail("too many learners");
+      members = [...last.members, added];
+      return { members };
+    });
+    host.admittedTo = this.#seen.cluster;
+    return { memberId: parseId(added.id), members: members.map(toMember) };
+  }
+
+  remove(memberId: bigint): Promise<void> {
+    const id = formatId(memberId);
+    this.checkRemoval(this.#seen, id);
+    return this.#propose((last) => {
+      const members = last.members.filter((each) => each.id !== id);
+      if (listVoters({ members }).length === 0) fail("not enough started members");
+      return { members, removedIds: [...last.removedIds, id] };
+    });
+  }
+
+  promote(id: bigint): Promise<void> {
+    checkPromotion(this.#seen, formatId(id));
+    return this.#propose((last) => {
+      const learner = this.#seen.running.find((each) => each.id === formatId(id));
+      if ((learner?.data.last.index ?? 0) < 0.9 * last.index) fail("the learner is not in sync");
+      return changeMember(last, formatId(id), { isLearner: false });
+    });
+  }
+
+  differs({ id }: Member): Promise<boolean> {
+    return this.#call(() =>
+      this.#seen.running.some((each) => each.id === formatId(id) && each.hasForeignKeys),
+    );
+  }
+
+  hasLeft(id: bigint): Promise<boolean> {
+    return this.#call(({ data }) => data.last.leftIds.includes(formatId(id)));
+  }
+
+  markLeft(id: bigint): Promise<void> {
+    return this.#propose(({ leftIds }) => ({ leftIds: [...leftIds, formatId(id)] }));
+  }
+
+  moveLeader(id: bigint): Promise<void> {
+    return this.#call(() =>
+      this.#seen.running.find((each) => each.id === formatId(id) && each.isActive)?.campaign(true),
+    );
+  }
+
+  close(): void {
+    this.#lock = undefined;
+  }
+
+  get #seen(): Sighting {
+    return must(this.#sighting, () => "a change must follow a survey");
+  }
+
+  #propose(change: (last: Entry) => Partial<Entry>): Promise<void> {
+    return this.#call((leader) => {
+      if (!leader.propose(change(leader.data.last))) fail("the request has timed out");
+    });
+  }
+
+  async #call<T>(apply: (leader: EtcdMember) => T): Promise<T> {
+    const { world } = this.#process;
+    const listed = (await this.#location.listed?.()) ?? [];
+    await this.#travel();
+    const leader = this.#findLeader(listed);
+    if (leader === undefined) {
+      await this.#process.sleep(1000, this.#signal);
+      throw new EnvironmentError("no_leader", "no member that has a leader answers");
+    }
+    const result = apply(leader);
+    if (this.#lock !== undefined) await this.#travel();
+    if (!world.strikes("lostResponse", 15)) return result;
+    this.#lock = undefined;
+    return fail("no response");
+  }
+
+  #findLeader(listed: readonly string[]): EtcdMember | undefined {
+    const { world, place } = this.#process;
+    const clusterId = formatId(this.#location.id);
+    const reach = (url: string | undefined): EtcdMember | undefined => {
+      const member = world.network.findMember(place, url);
+      return member?.data.cluster.id === clusterId ? member : undefined;
+    };
+    const known = this.#sighting?.entry.members.map(({ peerUrls }) => peerUrls[0]) ?? [];
+    for (const url of [...known, ...this.#location.peerUrls, ...listed]) {
+      for (const { peerUrls } of reach(url)?.data.applied.members ?? []) {
+        const leader = reach(peerUrls[0])?.leader;
+        if (leader?.confirm()) return leader;
+      }
+    }
+    return undefined;
+  }
+
+  #travel(): Promise<void> {
+    const process = this.#process;
+    const { world, place } = process;
+    const permille = this.#lock === undefined ? 0 : 8;
+    if (world.strikes("crashUnderLock", permille)) process.kill();
+    if (world.strikes("pauseUnderLock", permille))
+      place.pausedUntilMs = world.time.now + world.random.between(1000, 2 * LOCK_TTL_MS);
+    return process.sleep(world.random.between(1, 30), this.#signal);
+  }
+}
+
+function fail(problem: string): never {
+  throw new EnvironmentError("unavailable", problem);
+}

@@ -1,0 +1,77 @@
+/** The truth about one cluster, which no machine can see, and a member's data directory. */
+import type { FoundedCluster } from "#etcd/members/founding.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedAlarm } from "#wire/signed/messages.ts";
+import type { Host } from "../host.ts";
+import type { Process } from "../process.ts";
+import type { Recovery } from "../recovery.ts";
+import { type Entry, NO_ENTRY, toReported } from "./log.ts";
+
+export class Cluster {
+  readonly id: string;
+  readonly first: Entry;
+  /** Clients have been told of every write up to here. */
+  committed: Entry;
+  /** Undefined for a cluster that the token's founders have started. */
+  recovery: Recovery | undefined;
+  /** The machines that have ever had its data. */
+  readonly hosts = new Set<Host>();
+  /** When a leader last heard from each member. */
+  readonly heardAtMs = new Map<string, number>();
+  /** When a leader last had a quorum, and when the last outage ended that a survey cannot have missed. */
+  quorumAtMs = 0;
+  quorumSinceMs = 0;
+  /** Whether a copy of a member's disk has been started, which Raft does not survive in general. */
+  hasRunCopy = false;
+  lock: { readonly holder: Process } | undefined;
+  backupTurn: Process | undefined;
+  alarms: readonly ReportedAlarm[] = [];
+
+  constructor({ id, members }: FoundedCluster, source = NO_ENTRY, revision = 1) {
+    this.id = formatId(id);
+    this.first = {
+      ...source,
+      previous: source,
+      term: 1,
+      index: members.length,
+      revision,
+      members: members.map(toReported),
+      removedIds: [],
+      record: undefined,
+    };
+    this.committed = this.first;
+  }
+
+  get hasServed(): boolean {
+    return this.committed.write !== this.first.write;
+  }
+}
+
+export interface Data {
+  readonly cluster: Cluster;
+  readonly memberId: string;
+  term: number;
+  last: Entry;
+  /** The last entry that this member knows to be committed. Its members are the ones in force. */
+  applied: Entry;
+  /** The last entry that has reached the database file. */
+  flushed: Entry;
+  writtenAtMs: number;
+  /** Only an inspection or a start finds `deep` damage. Without its `log`, data does not even name its member. */
+  damage: "light" | "deep" | "log" | undefined;
+  isCopy: boolean;
+}
+
+export function createData(cluster: Cluster, memberId: string, last: Entry, nowMs: number): Data {
+  return {
+    cluster,
+    memberId,
+    term: last.term,
+    last,
+    applied: last,
+    flushed: last,
+    writtenAtMs: nowMs,
+    damage: undefined,
+    isCopy: false,
+  };
+}

@@ -1,0 +1,77 @@
+/** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
+import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { checkFounder } from "../checkers/founding-is-safe.ts";
+import { checkStart } from "../checkers/frozen-stays-down.ts";
+import type { Host } from "../host.ts";
+import type { Process } from "../process.ts";
+import { Cluster, createData, type Data } from "./cluster.ts";
+import { EtcdMember } from "./etcd-member.ts";
+import { NO_ENTRY } from "./log.ts";
+
+type Initial = NonNullable<StartOptions["initial"]>["cluster"];
+
+export function createProgram(host: Host, process: Process): MemberProgram {
+  const { world, volume } = host;
+  return {
+    tryStart: (signal) => process.sleep(200, signal),
+    async start({ initial }) {
+      if (process.isAlive) checkStart(host, initial !== undefined);
+      const founded = initial?.type === "new" && process.isAlive ? found(host, initial.cluster) : undefined;
+      const freezes = countFreezes(host);
+      await process.sleep(world.random.between(5, 100));
+      if (host.has("crashLoop") || host.has("diskFull")) return failToStart(process, "cannot open the log");
+      if (initial !== undefined)
+        host.writeDurably(process, () => host.setData(founded ?? join(host, initial.cluster)));
+      const { data } = volume;
+      if (data === undefined || data.damage !== undefined || !process.isAlive)
+        return failToStart(process, "no usable data");
+      host.note(`etcd starts as ${data.memberId} of ${data.cluster.id}`);
+      data.cluster.hasRunCopy ||= data.isCopy;
+      const member = new EtcdMember(host, process, data);
+      host.member = member;
+      if (countFreezes(host) > freezes) member.killDueAtMs = world.time.now;
+      member.hasForeignKeys = initial?.type === "existing" && world.strikes("foreignKeys", 100);
+      if (member.hasForeignKeys) world.time.after(5000, () => (member.hasForeignKeys = false));
+      return member;
+    },
+  };
+}
+
+function countFreezes({ world, volume }: Host): number {
+  return [...world.recoveries.values()].filter(({ frozen }) => frozen.has(volume)).length;
+}
+
+function found(host: Host, { members, token }: Initial): Data {
+  const { clusters, time, states } = host.world;
+  const created = new Cluster(foundCluster(members, token));
+  const cluster = clusters.find(({ id }) => id === created.id) ?? created;
+  const memberId = cluster.first.members.find(({ peerUrls }) => peerUrls.includes(host.url))?.id ?? "";
+  checkFounder(host, cluster, memberId);
+  if (cluster === created) {
+    clusters.push(cluster);
+    states.add("founded");
+  }
+  return createData(cluster, memberId, cluster.first, time.now);
+}
+
+/** etcd takes its ID from the first peer that lists its URL, unless that member has run before. */
+function join(host: Host, { members }: Initial): Data | undefined {
+  const { network, time } = host.world;
+  for (const url of [...members.values()].flat()) {
+    const { cluster, applied } = network.findMember(host, url)?.data ?? {};
+    const own = applied?.members.find(({ peerUrls }) => peerUrls.includes(host.url));
+    if (cluster !== undefined && own?.name === "") return createData(cluster, own.id, NO_ENTRY, time.now);
+  }
+  return undefined;
+}
+
+function failToStart(process: Process, log: string): MemberProcess {
+  const exited = process.sleep(100).then(() => ({ code: 1, log }));
+  return {
+    exited,
+    readStatus: () => Promise.resolve({ role: "starting" }),
+    shutDown: () => exited,
+    kill: () => process.sleep(1),
+  };
+}

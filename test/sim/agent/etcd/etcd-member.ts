@@ -1,0 +1,226 @@
+/** A running etcd. Elections and rounds of replication are atomic, but follow Raft's rules and each member's own list. */
+import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
+import { comparePositions } from "#agent/rules/log-position.ts";
+import type { MemberStatus } from "#agent/rules/machine-status.ts";
+import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
+import { checkKill } from "../checkers/no-report-stops.ts";
+import { checkServing } from "../checkers/one-cluster-serves.ts";
+import type { Host } from "../host.ts";
+import type { Process } from "../process.ts";
+import type { Data } from "./cluster.ts";
+import { changeMember, type Entry, listVoters } from "./log.ts";
+
+/** For this long after its last contact, a member still claims to lead or to have a leader. */
+const ELECTION_TIMEOUT_MS = 1500;
+/** Two surveys can miss a shorter loss of the quorum. */
+const NOTICEABLE_MS = 6000;
+
+export class EtcdMember implements MemberProcess {
+  readonly host: Host;
+  readonly data: Data;
+  readonly exited: Promise<MemberExit>;
+  leader: EtcdMember | undefined;
+  /** Whether it has published itself through a quorum since its start. */
+  isReady = false;
+  hasForeignKeys = false;
+  /** The end of its start, if a freeze has arrived during it. That attempt may be over before the agent can obey. */
+  killDueAtMs: number | undefined;
+  readonly #agent: Process;
+  readonly #onExit: (exit: MemberExit) => void;
+  readonly #received: Record<string, number> = {};
+  #contactAtMs = 0;
+
+  constructor(host: Host, agent: Process, data: Data) {
+    const { promise, resolve } = Promise.withResolvers<MemberExit>();
+    this.host = host;
+    this.data = data;
+    this.exited = promise;
+    this.#onExit = resolve;
+    this.#agent = agent;
+  }
+
+  get id(): string {
+    return this.data.memberId;
+  }
+
+  get isActive(): boolean {
+    return this.host.member === this && !this.#agent.isPaused;
+  }
+
+  get isLeader(): boolean {
+    return this.leader === this && this.isActive;
+  }
+
+  get status(): MemberStatus {
+    const { cluster, applied } = this.data;
+    const list = { clusterId: cluster.id, members: applied.members };
+    if (this.host.has("unreadable"))
+      return {
+        role: "unknown",
+        cluster: list,
+        fault: { problem: "its certificate has expired", advice: "renew it" },
+      };
+    if (!this.isReady) return { role: "starting", cluster: list };
+    const otherRole = this.leader === undefined ? "no-leader" : "follower";
+    return {
+      role: this.isLeader ? "leader" : otherRole,
+      cluster: list,
+      version: "3.5.16",
+      dbBytes: 20_480 + applied.index,
+      revision: applied.revision,
+      appliedIndex: applied.index,
+      traffic: { receivedBytes: { ...this.#received }, sendFailures: {} },
+    };
+  }
+
+  readStatus(): Promise<MemberStatus> {
+    return Promise.resolve(this.status);
+  }
+
+  async shutDown(): Promise<MemberExit> {
+    await this.#agent.sleep(100);
+    this.data.flushed = this.data.applied;
+    this.exit(0);
+    return this.exited;
+  }
+
+  async kill(): Promise<void> {
+    if (this.#agent.isAlive) checkKill(this);
+    await this.#agent.sleep(this.host.world.random.between(5, 300));
+    this.exit(137);
+  }
+
+  exit(code: number): void {
+    if (this.host.member !== this) return;
+    this.host.member = undefined;
+    this.host.note(`etcd exits with ${code}`);
+    this.#agent.after(1, () => this.#onExit({ code, log: "" }));
+  }
+
+  tick(): void {
+    const { data, host } = this;
+    const { time, random } = host.world;
+    if (!this.isActive) return;
+    if (data.applied.removedIds.includes(this.id)) return this.exit(0);
+    if (random.chance(500)) data.flushed = data.applied;
+    if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
+    if (this.leader === undefined && random.chance(600)) this.campaign();
+    if (!this.isLeader) return;
+    this.#append({ write: ++host.world.writes, revision: data.last.revision + 1 });
+    this.#replicate();
+  }
+
+  /** Whether this member can answer a linearizable read as the leader. */
+  confirm(): boolean {
+    return this.isLeader && this.#replicate();
+  }
+
+  /** @returns whether the change has been committed. Otherwise it may still be in the log. */
+  propose(change: Partial<Entry>): boolean {
+    this.#append(change);
+    return this.#replicate();
+  }
+
+  /** @param isTransfer Whether the members vote although they have a leader. */
+  campaign(isTransfer = false): void {
+    const { data } = this;
+    const peers = this.#listPeers();
+    if (peers.some((peer) => peer.data.applied.removedIds.includes(this.id))) return this.exit(0);
+    if (!listVoters(data.applied).some(({ id }) => id === this.id)) return;
+    const votes = peers.filter(
+      (peer) => (isTransfer || peer.leader === undefined) && comparePositions(data.last, peer.data.last) >= 0,
+    );
+    votes.push(this);
+    if (!this.#isMajority(votes)) return;
+    const term = Math.max(...votes.map((each) => each.data.term)) + 1;
+    for (const each of votes) each.#follow(this, term);
+    this.#append({});
+    this.host.note(`leads ${data.cluster.id} in term ${term}`);
+  }
+
+  #follow(leader: EtcdMember, term: number): void {
+    this.leader = leader;
+    this.data.term = term;
+    this.#contactAtMs = this.host.world.time.now;
+  }
+
+  #append(change: Partial<Entry>): void {
+    const { last, term } = this.data;
+    this.data.last = { ...last, previous: last, term, index: last.index + 1 };
+    Object.assign(this.data.last, change);
+  }
+
+  #replicate(): boolean {
+    const { data } = this;
+    const { time, random } = this.host.world;
+    const peers = this.#listPeers().filter((peer) => data.applied.members.some(({ id }) => id === peer.id));
+    const ahead = peers.find((peer) => peer.data.term > data.term);
+    if (ahead !== undefined || data.applied.removedIds.includes(this.id)) {
+      data.term = ahead?.data.term ?? data.term;
+      this.leader = undefined;
+      return false;
+    }
+    for (const peer of peers) {
+      peer.#follow(this, data.term);
+      peer.#received[this.id] = (peer.#received[this.id] ?? 0) + 1;
+      this.#received[peer.id] = (this.#received[peer.id] ?? 0) + 1;
+    }
+    peers.push(this);
+    if (this.#isMajority(peers)) {
+      this.#contactAtMs = time.now;
+      for (const peer of peers) data.cluster.heardAtMs.set(peer.id, time.now);
+    }
+    const current = peers.filter((peer) => peer === this || !peer.host.has("lagging"));
+    for (const peer of current) if (!peer.isReady) this.#publish(peer);
+    for (const peer of current) {
+      peer.data.last = data.last;
+      if (peer.data.applied.index < data.applied.index) peer.data.applied = data.applied;
+      peer.data.writtenAtMs = time.now;
+    }
+    if (!this.#isMajority(current)) return false;
+    this.#commit();
+    for (const peer of current) {
+      // The others hear of the commit in the next round.
+      if (!peer.isReady || random.chance(800)) peer.data.applied = data.last;
+      peer.isReady = true;
+    }
+    return true;
+  }
+
+  #publish({ id, host }: EtcdMember): void {
+    this.#append(
+      changeMember(this.data.last, id, { name: host.name, clientUrls: [`http://${host.address}:2379`] }),
+    );
+  }
+
+  #commit(): void {
+    const { cluster, last } = this.data;
+    const { world } = this.host;
+    checkCommit(world, cluster, last);
+    if (last.write !== cluster.committed.write) checkServing(world, cluster);
+    this.data.applied = last;
+    cluster.committed = last;
+    if (world.time.now - cluster.quorumAtMs > NOTICEABLE_MS) cluster.quorumSinceMs = world.time.now;
+    cluster.quorumAtMs = world.time.now;
+  }
+
+  #isMajority(members: readonly EtcdMember[]): boolean {
+    const voters = listVoters(this.data.applied);
+    return voters.filter(({ id }) => members.some((each) => each.id === id)).length > voters.length / 2;
+  }
+
+  /** One connection carries messages in both directions, so it is enough that either member can dial the other. */
+  #listPeers(): EtcdMember[] {
+    const peers: EtcdMember[] = [];
+    for (const { member } of this.host.world.hosts) {
+      if (member?.data.cluster !== this.data.cluster || member.id === this.id || !member.isActive) continue;
+      if (this.#dials(member) || member.#dials(this)) peers.push(member);
+    }
+    return peers;
+  }
+
+  #dials({ id, host }: EtcdMember): boolean {
+    const listed = this.data.applied.members.find((each) => each.id === id);
+    return listed?.peerUrls[0] === host.url && host.world.network.hasRoute(this.host, host, "member");
+  }
+}

@@ -1,0 +1,66 @@
+/** All logs of a run form one tree of immutable entries, so a log is just its last entry. */
+import type { JoinRecord } from "#agent/rules/join-record.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+
+/** It holds the state after its change. A recovered cluster's first entry follows the last entry of its source. */
+export interface Entry {
+  readonly previous: Entry | undefined;
+  readonly term: number;
+  readonly index: number;
+  readonly revision: number;
+  /** The number of the last client's write, which is unique in a run. */
+  readonly write: number;
+  readonly members: readonly ReportedMember[];
+  readonly removedIds: readonly string[];
+  readonly leftIds: readonly string[];
+  readonly record: JoinRecord | undefined;
+}
+
+export const NO_ENTRY: Entry = {
+  previous: undefined,
+  term: 0,
+  index: 0,
+  revision: 1,
+  write: 0,
+  members: [],
+  removedIds: [],
+  leftIds: [],
+  record: undefined,
+};
+
+/** Searches from the end of the log. */
+export function findEntry(log: Entry, matches: (entry: Entry) => boolean): Entry | undefined {
+  let entry: Entry | undefined = log;
+  while (entry !== undefined && !matches(entry)) entry = entry.previous;
+  return entry;
+}
+
+export function hasWrite(log: Entry, write: number): boolean {
+  return findEntry(log, (entry) => entry.write <= write)?.write === write;
+}
+
+export function listVoters({ members }: Pick<Entry, "members">): readonly ReportedMember[] {
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
+export function changeMember(
+  { members }: Entry,
+  id: string,
+  change: Partial<ReportedMember>,
+): Partial<Entry> {
+  return { members: members.map((each) => (each.id === id ? { ...each, ...change } : each)) };
+}
+
+export function parseId(id: string): bigint {
+  return BigInt(`0x${id}`);
+}
+
+export function toMember({ id, name, peerUrls, clientUrls, isLearner }: ReportedMember): Member {
+  return { id: parseId(id), name, peerUrls, clientUrls, isLearner };
+}
+
+export function toReported(member: Member): ReportedMember {
+  return { ...member, id: formatId(member.id) };
+}

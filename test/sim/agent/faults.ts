@@ -1,0 +1,199 @@
+/** The faulty part of a run: events at random times, and operators who may be careless. */
+import { EVENTS, type Fault } from "./coverage.ts";
+import { followAdvice, isTrulyGone } from "./follow-advice.ts";
+import type { Condition, Host } from "./host.ts";
+import { type Command, Operator } from "./operator.ts";
+import type { World } from "./world.ts";
+
+const HOSTS_MAX = 7;
+
+interface Scene {
+  readonly world: World;
+  readonly host: Host;
+  /** A random part of the machines, which includes `host`. */
+  readonly some: readonly Host[];
+  readonly operators: readonly Operator[];
+  /** Runs the repair after a while, and at the end of the faults at the latest. */
+  readonly later: (repair: () => unknown) => void;
+}
+
+function suffer(condition: Condition): (scene: Scene) => void {
+  return ({ world, host, some, later }) => {
+    for (const each of world.random.chance(300) ? some : [host]) {
+      each.note(`suffers: ${condition}`);
+      each.conditions.add(condition);
+      later(() => each.conditions.delete(condition));
+    }
+  };
+}
+
+function reboot(change: (host: Host) => Host): (scene: Scene) => void {
+  return ({ world, host, some }) => {
+    for (const each of world.random.chance(300) ? some : [host]) change(each).powerOn();
+  };
+}
+
+const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknown>> = {
+  powerCut({ some, later }) {
+    for (const each of some) {
+      each.powerOff();
+      later(() => each.powerOn());
+    }
+  },
+  disaster({ world, host }) {
+    for (const each of world.hosts) if (each !== host && world.random.chance(800)) each.destroy();
+    world.addHost().powerOn();
+  },
+  destroyed({ world, host }) {
+    host.destroy();
+    world
+      .addHost()
+      .moveTo(world.random.chance(500) ? host.address : undefined)
+      .powerOn();
+  },
+  memberKilled: ({ host }) => host.member?.exit(137),
+  stopped: ({ host }) => host.agent?.stop.abort(),
+  paused: ({ world, host }) => (host.pausedUntilMs = world.time.now + world.random.between(1000, 20_000)),
+  lagging: suffer("lagging"),
+  unreadable: suffer("unreadable"),
+  crashLoop: suffer("crashLoop"),
+  diskFull: suffer("diskFull"),
+  backupsHidden: suffer("backupsHidden"),
+  lightDamage: reboot((host) => host.damage("light")),
+  deepDamage: reboot((host) => host.damage("deep")),
+  logLost: reboot((host) => host.damage("log")),
+  wiped: reboot((host) => host.wipe()),
+  newAddress: reboot((host) => host.moveTo()),
+  copied({ world, host, later }) {
+    if (world.hosts.length >= HOSTS_MAX) return;
+    const copy = world.addHost();
+    copy.volume = host.volume.copy();
+    copy.setData(copy.volume.data);
+    later(() => copy.powerOn());
+  },
+  backupDamaged({ host }) {
+    const backup = host.backups?.at(-1);
+    if (backup !== undefined) backup.isDamaged = true;
+  },
+  wrongClock: ({ world, host }) =>
+    (host.clockAheadMs = world.random.pick([-86_400_000, -900_000, -5000, 5000, 900_000, 86_400_000])),
+  partition: ({ world, some, operators, later }) =>
+    later(world.network.partition(...some, world.random.pick(operators))),
+  oneWay({ world, some, later }) {
+    const side = new Set<unknown>(some);
+    later(world.network.block((from, to) => !side.has(from) && side.has(to)));
+  },
+  agentPortClosed: ({ world, some, later }) =>
+    later(world.network.block((_, to, port) => port === "agent" && some.some((each) => each === to))),
+  operatorCutOff: ({ world, some, later }) =>
+    later(world.network.block((from, to) => from instanceof Operator && some.some((each) => each === to))),
+  allNewAddresses({ world }) {
+    for (const each of world.hosts) each.moveTo().powerOn();
+  },
+  swappedAddresses({ world, host }) {
+    const other = world.random.pick(world.hosts);
+    const { address } = host;
+    host.moveTo(other.address).powerOn();
+    other.moveTo(address).powerOn();
+  },
+  spare({ world }) {
+    if (world.hosts.length < HOSTS_MAX) world.addHost().powerOn().flags.joinOnly = world.random.chance(200);
+  },
+  leave: ({ world, host }) => new Operator(world, "carol").leave(host.name),
+  resize: ({ world }) => new Operator(world, "carol").resize(world.random.between(1, 5)),
+  serviceDown({ world: { service }, later }) {
+    service.isDown = true;
+    later(() => (service.isDown = false));
+  },
+  serviceLies({ world: { service, random }, later }) {
+    // Most attacks need the same lie several times in a row.
+    const lie = random.pick(service.possibleLies);
+    service.lies = random.pick([[lie], [lie, undefined], [lie, "split"], service.possibleLies]);
+    later(() => (service.lies = [undefined]));
+  },
+  registryLost: ({ world }) => world.service.reset(),
+  registryRestored: ({ world: { service, random } }) => service.reset(random.pick(service.history)),
+  attack({ world: { attacker, random }, host, later }) {
+    attacker.poseAs(random.chance(500) ? host.volume.data : undefined);
+    attacker.strike(random.pick(["replaced", "removed"]));
+    later(() => (attacker.cluster = undefined));
+  },
+};
+
+/** Resolves after `forMs`, when everything is repaired that can be. @param enabled The first one always strikes. */
+export async function injectFaults(world: World, enabled: readonly Fault[], forMs: number): Promise<void> {
+  const { random, time } = world;
+  const untilMs = time.now + forMs;
+  const fail = (error: unknown): void => world.fail(error);
+  const later: Scene["later"] = (repair) =>
+    void time.after(
+      Math.min(untilMs - time.now, random.between(500, random.pick([5000, 30_000, 90_000]))),
+      repair,
+    );
+  world.enabled = new Set(enabled);
+  const operators = (world.strikes("secondOperator", 1000) ? ["alice", "bob"] : ["alice"]).map(
+    (name) => new Operator(world, name),
+  );
+  for (const operator of operators) operate(world, operator, untilMs).catch(fail);
+
+  const events = EVENTS.filter((event) => enabled.includes(event));
+  const strike = (event: (typeof EVENTS)[number], host = random.pick(world.hosts)): void => {
+    if (time.now >= untilMs || !world.hosts.includes(host)) return;
+    const some = world.hosts.filter((each) => each === host || random.chance(400));
+    world.faults.add(event);
+    world.note(`fault: ${event} at ${host.name} (${some.map(({ name }) => name).join()})`);
+    Promise.resolve(ACTIONS[event]({ world, host, some, operators, later })).catch(fail);
+  };
+  if (time.now === 0 && events.includes("serviceLies"))
+    for (const event of ["serviceLies", "spare", "spare"] as const) strike(event);
+  const first = events.find((event) => event === enabled[0]);
+  if (first !== undefined) time.after(random.below(forMs / 2), () => strike(first));
+  if (events.length > 0) {
+    for (let count = random.between(0, 8); count > 0; count--)
+      time.after(random.below(random.pick([3000, forMs, forMs])), () => strike(random.pick(events)));
+    // An attempt is short, so random times would seldom hit it.
+    for (const host of world.hosts) {
+      host.onStateWritten = ({ attempts, founding }) => {
+        if ((attempts.length > 0 || founding !== undefined) && random.chance(150))
+          time.after(random.below(random.pick([10, 2000])), () => strike(random.pick(events), host));
+      };
+    }
+  }
+  await time.sleep(forMs + 1);
+  world.enabled = new Set();
+  for (const operator of operators) operator.interrupt();
+  for (const host of world.hosts) host.clockAheadMs = 0;
+  world.note("the faults end");
+}
+
+/** Runs the command again and again, whether it is needed or not. */
+async function operate(world: World, operator: Operator, untilMs: number): Promise<void> {
+  const { random, time } = world;
+  let advised: Command | undefined;
+  for (;;) {
+    await time.sleep(random.below(advised === undefined ? 6000 : 3000));
+    if (time.now >= untilMs) return;
+    const command = advised ?? chooseCommand(world);
+    const seemsHealthy = world.leaders.length > 0 && world.network.firewalls.size === 0;
+    if (seemsHealthy && command.time === undefined && command.from === undefined && random.chance(850))
+      continue;
+    const isCareless = world.strikes("carelessGone", 700);
+    if (world.strikes("interrupted", 300)) time.after(random.below(10_000), () => operator.interrupt());
+    const result = await operator.recover({
+      ...command,
+      confirmGone: (member) => isCareless || isTrulyGone(world, member),
+      beforeYes: () => time.sleep(random.below(random.pick([1, 1, 8000]))),
+    });
+    advised = result.decision && followAdvice(world, command, result);
+  }
+}
+
+function chooseCommand(world: World): Command {
+  const { random, hosts, date } = world;
+  const machines = random.chance(400) ? [random.pick(hosts)] : [];
+  if (world.strikes("restore", 300))
+    return { machines, time: random.pick(["latest", date - random.below(30_000)]) };
+  if (!world.strikes("from", 300)) return { machines };
+  const { name, volume } = random.pick(hosts);
+  return { machines, from: volume.aside.length > 0 ? `${name}/aside-0` : name };
+}

@@ -1,0 +1,92 @@
+/** What an operator does who only follows the advice of the command and of the machines' logs. */
+import type { SilentMember } from "#agent/rules/silent-members.ts";
+import type { EtcdMember } from "./etcd/etcd-member.ts";
+import { changeMember, listVoters } from "./etcd/log.ts";
+import type { Host } from "./host.ts";
+import type { Command, CommandResult, Operator } from "./operator.ts";
+import type { World } from "./world.ts";
+
+/** Whether no machine could start this member again. The ID is 0 for the chosen machine of an open attempt. */
+export function isTrulyGone({ hosts }: World, { id, name, peerUrls }: SilentMember): boolean {
+  return !hosts.some((host) =>
+    id === "0"
+      ? host.name === name && peerUrls.includes(host.url)
+      : [host.volume.data, host.volume.staged].some(
+          (data) => data?.memberId === id && data.damage === undefined,
+        ) && !hasLeft(host),
+  );
+}
+
+/** @returns the next command. */
+export function followAdvice(
+  { hosts, random }: World,
+  command: Command,
+  { decision }: CommandResult,
+): Command {
+  if (decision === undefined) return { machines: command.machines ?? [] };
+  if ("commands" in decision && decision.commands.length > 0)
+    return { machines: command.machines ?? [], ...random.pick(decision.commands) };
+  return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };
+}
+
+/** Follows the messages with which agents exit, and empties one of two disks that run the same member. */
+export function repairMachines({ hosts }: World): void {
+  for (const host of hosts) {
+    const { rejection, flags } = host;
+
+    const twin = host.member && hosts.find((other) => other !== host && other.member?.id === host.member?.id);
+    twin?.powerOff().powerOn();
+    if (twin !== undefined || rejection === "id_taken" || rejection === "token_unused") host.wipe().powerOn();
+    else if (rejection !== undefined) flags.rejoin = true;
+  }
+}
+
+/** Starts new machines for those that are lost, have left, or belong to the other side of a split. */
+export function addMachines(world: World, leader: EtcdMember | undefined): void {
+  const isUsable = (host: Host): boolean => {
+    const cluster = host.volume.data?.cluster;
+    const isRival =
+      leader !== undefined &&
+      cluster !== undefined &&
+      cluster !== leader.data.cluster &&
+      !leader.data.cluster.recovery?.order.replaces.includes(cluster.id);
+    return !hasLeft(host) && !isRival;
+  };
+  const wanted = Math.max(world.size, leader === undefined ? 0 : listVoters(leader.data.last).length);
+  for (let count = world.hosts.filter(isUsable).length; count < wanted; count++) world.addHost().powerOn();
+}
+
+/** Follows the members' logs about a token that somebody has tampered with, and about two swapped addresses. */
+export async function repairCluster(world: World, operator: Operator, leader: EtcdMember): Promise<void> {
+  const { service, attacker, hosts, clusters } = world;
+  const { cluster } = leader.data;
+  const known = [service.report, ...hosts.flatMap(({ volume }) => volume.memory.report ?? [])];
+  const hasRival = clusters.some(
+    (each) => each !== cluster && !cluster.recovery?.order.replaces.includes(each.id),
+  );
+  if (
+    (attacker.hasStruck || !service.isFaithful || hasRival) &&
+    known.some((report) => report?.clusterId !== cluster.id)
+  )
+    await operator.adopt(cluster);
+  if (service.report?.size !== world.size || cluster.committed.members.length > world.size)
+    await operator.resize(world.size);
+  for (const { member, url } of hosts) {
+    // A member updates its address once for each start, and the other copy of its disk may have done so later.
+    const isMisplaced = leader.data.last.members.some(
+      ({ id, peerUrls }) => id === member?.id && !peerUrls.includes(url),
+    );
+    if (isMisplaced && cluster.hasRunCopy) member?.exit(137);
+    const holder = leader.data.last.members.find(
+      ({ id, peerUrls }) => id !== member?.id && peerUrls.includes(url),
+    );
+    if (holder !== undefined && member?.data.cluster === cluster && leader.confirm())
+      leader.propose(
+        changeMember(leader.data.last, holder.id, { peerUrls: [`http://unused-${world.createId()}:2380`] }),
+      );
+  }
+}
+
+function hasLeft({ volume: { data } }: Host): boolean {
+  return data?.cluster.committed.leftIds.includes(data.memberId) === true;
+}

@@ -1,0 +1,164 @@
+/** One machine with its service manager, which starts the agent again whenever it ends. Scripts and faults use the same methods. */
+import type { AgentApi } from "#agent/ports/agent-api.ts";
+import type { AgentState } from "#agent/rules/agent-state.ts";
+import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { isExpected } from "#lib/errors.ts";
+import type { Backup } from "./backups.ts";
+import { createSupervisor } from "./create-supervisor.ts";
+import type { Cluster, Data } from "./etcd/cluster.ts";
+import type { EtcdMember } from "./etcd/etcd-member.ts";
+import { type Place, Process } from "./process.ts";
+import { Volume } from "./volume.ts";
+import type { World } from "./world.ts";
+
+/** `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected. */
+export type Condition =
+  | "lagging"
+  | "unreadable"
+  | "expired"
+  | "crashLoop"
+  | "diskFull"
+  | "littleSpace"
+  | "buildFails"
+  | "backupsHidden"
+  | "bucketReadOnly"
+  | "noReporter";
+
+export class Host implements Place {
+  readonly world: World;
+  readonly name: string;
+  readonly agentPort: number;
+  readonly flags: { joinOnly: boolean; rejoin: boolean; isSpare: boolean };
+  readonly conditions = new Set<Condition>();
+  address = "";
+  url = "";
+  agentAddress = "";
+  volume = new Volume();
+  /** The destination in `--backup-to`. */
+  backups: Backup[] | undefined;
+  isOn = false;
+  pausedUntilMs = 0;
+  clockAheadMs = 0;
+  agent: { readonly process: Process; readonly api: AgentApi; readonly stop: AbortController } | undefined;
+  member: EtcdMember | undefined;
+  /** The error with which the agent last exited. */
+  rejection: ErrorCode | undefined;
+  /** The cluster that has added this machine, until its new member has data. */
+  admittedTo: Cluster | undefined;
+  /** When its member last ran, or had a good reason not to. */
+  excusedAtMs = 0;
+  /** Lets a script act at an exact step. */
+  onStateWritten: ((state: AgentState) => void) | undefined;
+
+  constructor(world: World, name: string) {
+    const { backups, hasOwnPorts, rejoin, isSpare } = world.settings;
+    this.world = world;
+    this.name = name;
+    this.agentPort = DEFAULT_AGENT_PORT + (hasOwnPorts ? world.random.below(3) : 0);
+    this.flags = { joinOnly: false, rejoin, isSpare };
+    this.backups = { none: undefined, shared: world.bucket, local: [] }[backups];
+    this.moveTo(name);
+  }
+
+  has(condition: Condition): boolean {
+    return this.conditions.has(condition);
+  }
+
+  note(text: string): void {
+    this.world.note(`${this.name}: ${text}`);
+  }
+
+  powerOn(): this {
+    if (this.isOn || !this.world.hosts.includes(this)) return this;
+    this.isOn = true;
+    this.world.time.after(this.world.random.between(1, 500), () => this.#startAgent());
+    return this;
+  }
+
+  powerOff(): this {
+    if (this.isOn) this.note("is switched off");
+    this.isOn = false;
+    this.pausedUntilMs = 0;
+    this.agent?.process.kill();
+    return this;
+  }
+
+  destroy(): void {
+    this.powerOff().note("is destroyed");
+    this.world.hosts = this.world.hosts.filter((each) => each !== this);
+  }
+
+  /** Like `damage` and `moveTo`, it leaves the machine switched off. */
+  wipe(): this {
+    this.powerOff().note("gets an empty disk");
+    this.volume = new Volume();
+    this.rejection = undefined;
+    return this;
+  }
+
+  damage(kind: Data["damage"]): this {
+    this.powerOff().note(`gets damage: ${kind}`);
+    if (this.volume.data !== undefined) this.volume.data.damage ??= kind;
+    return this;
+  }
+
+  moveTo(address = `${this.name}-${this.world.createId()}`): this {
+    this.powerOff().note(`has the address ${address}`);
+    this.address = address;
+    this.url = `http://${address}:2380`;
+    this.agentAddress = `${address}:${this.agentPort}`;
+    this.world.urls.add(this.url);
+    return this;
+  }
+
+  setData(data: Data | undefined): void {
+    this.volume.data = data;
+    this.admittedTo = undefined;
+    this.rejection = undefined;
+    data?.cluster.hosts.add(this);
+    if (data !== undefined) this.world.startedIds.add(data.memberId);
+  }
+
+  /** Code that continues after its process has crashed changes nothing. */
+  writeDurably(process: Process, change: () => unknown): void {
+    const { attempts, founding } = this.volume.state;
+    const permille = attempts.length > 0 || founding !== undefined ? 50 : 15;
+    if (process.isAlive && this.world.strikes("crashBefore", permille)) process.kill();
+    if (process.isAlive) change();
+    if (process.isAlive && this.world.strikes("crashAfter", permille)) process.kill();
+  }
+
+  #startAgent(): void {
+    if (!this.isOn || this.agent !== undefined) return;
+    const process = new Process(this.world, this);
+    const { time, random } = this.world;
+    process.onExit.add(() => {
+      this.note("the agent ends");
+      this.agent = undefined;
+      this.member = undefined;
+      time.after(random.between(500, 5000) + (this.rejection === undefined ? 0 : 5000), () =>
+        this.#startAgent(),
+      );
+    });
+    void this.#runAgent(process).finally(() => process.kill());
+  }
+
+  async #runAgent(process: Process): Promise<void> {
+    const { world } = this;
+    try {
+      const api = createSupervisor(this, process);
+      if (!process.isAlive) return;
+      const stop = new AbortController();
+      this.agent = { process, api, stop };
+      const { type } = await api.run(stop.signal);
+      if (type === "full") world.states.add("cluster full");
+    } catch (error) {
+      if (!process.isAlive) return;
+      if (!isExpected(error)) return world.fail(error);
+      this.note(`exits: ${error.message}`);
+      this.rejection = error.code;
+      if (error.code === "id_taken") world.states.add("copy rejected");
+    }
+  }
+}

@@ -1,0 +1,158 @@
+/** The routes between machines, and the calls at agents' ports. */
+import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
+import type { AgentNetwork, MemberNetwork } from "#agent/ports/network.ts";
+import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
+import { isExpected } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { ATTACKER_ADDRESS, ATTACKER_URL } from "./attacker.ts";
+import { ClusterClient } from "./etcd/cluster-client.ts";
+import type { EtcdMember } from "./etcd/etcd-member.ts";
+import { parseId, toMember } from "./etcd/log.ts";
+import type { Place, Process } from "./process.ts";
+import { TRAP_HOST } from "./service.ts";
+import type { World } from "./world.ts";
+
+type Port = "agent" | "member";
+/** Returns true for the connections that cannot be opened. */
+export type Firewall = (from: Place, to: Place, port: Port) => boolean;
+
+const DIAL_TIMEOUT_MS = 1000;
+const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
+const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
+const REJECTED: ConnectionFailure = { type: "certificate", text: "certificate has expired" };
+
+export class Network {
+  readonly firewalls = new Set<Firewall>();
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** @returns a function that removes the firewall. */
+  block(firewall: Firewall): () => void {
+    this.firewalls.add(firewall);
+    return () => void this.firewalls.delete(firewall);
+  }
+
+  /** Separates these places from all others. @returns a function that ends the partition. */
+  partition(...side: readonly Place[]): () => void {
+    return this.block((from, to) => side.includes(from) !== side.includes(to));
+  }
+
+  hasRoute(from: Place, to: Place, port: Port): boolean {
+    if (from === to) return true;
+    for (const blocks of this.firewalls) if (blocks(from, to, port)) return false;
+    return true;
+  }
+
+  /** The member that accepts a connection at a peer URL, even if it is paused. */
+  findListener(from: Place, url: string | undefined): EtcdMember | undefined {
+    const host = this.#world.hosts.find((each) => each.url === url);
+    return host !== undefined && this.hasRoute(from, host, "member") ? host.member : undefined;
+  }
+
+  findMember(from: Place, url: string | undefined): EtcdMember | undefined {
+    const member = this.findListener(from, url);
+    return member?.isActive ? member : undefined;
+  }
+
+  openAgents(process: Process): AgentNetwork {
+    return {
+      connect: (address, signal) => ({
+        status: () => this.#call(process, address, signal, (api) => api.status()),
+        inspect: (query) => this.#call(process, address, signal, (api) => api.inspect(query)),
+        greet: (greeting) => this.#call(process, address, signal, (api) => api.greet(greeting)),
+        freeze: (attempt) => this.#call(process, address, signal, (api) => api.freeze(attempt)),
+        recover: (order) => this.#call(process, address, signal, (api) => api.recover(order)),
+      }),
+      probePeer: async (url) => {
+        await this.#dial(process, [url]);
+        const member = this.findListener(process.place, url);
+        if (member === undefined) return TIMED_OUT;
+        return member.isActive
+          ? { type: "member", clusterId: member.data.cluster.id }
+          : { type: "listening" };
+      },
+    };
+  }
+
+  openMembers(process: Process, signal: AbortSignal): MemberNetwork {
+    const { attacker } = this.#world;
+    return {
+      views: async (urls) => {
+        await this.#dial(process, urls);
+        const views = urls.flatMap(
+          (url) =>
+            (url === ATTACKER_URL ? attacker.cluster : this.findMember(process.place, url)?.status.cluster) ??
+            [],
+        );
+        return views.map(({ clusterId, members }) => ({
+          clusterId: parseId(clusterId),
+          members: members.map(toMember),
+        }));
+      },
+      isServing: async ({ id, peerUrls }) => {
+        await this.#dial(process, peerUrls);
+        return this.findMember(process.place, peerUrls[0])?.id === formatId(id);
+      },
+      openCluster: (location) =>
+        attacker.openCluster(process, location, signal) ?? new ClusterClient(process, location, signal),
+    };
+  }
+
+  #dial({ place, sleep }: Process, urls: readonly string[]): Promise<void> {
+    const { hosts, random } = this.#world;
+    this.#world.check(
+      !urls.some((url) => url.includes(TRAP_HOST)),
+      "no-foreign-request",
+      `${place.name} dials the service's trap`,
+    );
+    const isQuick = urls.every((url) =>
+      hosts.some((host) => host.url === url && host.isOn && this.hasRoute(place, host, "member")),
+    );
+    return sleep(isQuick ? random.between(1, 30) : DIAL_TIMEOUT_MS);
+  }
+
+  #call<T>(
+    client: Process,
+    address: string,
+    signal: AbortSignal,
+    invoke: (api: AgentApi) => Promise<T>,
+  ): Promise<T> {
+    const world = this.#world;
+    const { random, attacker, settings } = world;
+    return client.wait(signal, (resolve, reject) => {
+      const fail = (failure: ConnectionFailure): void =>
+        client.after(failure === TIMED_OUT ? settings.timeoutMs : 5, () =>
+          reject(new NoAnswerError(address, failure)),
+        );
+      if (address === ATTACKER_ADDRESS && attacker.cluster !== undefined)
+        return client.after(5, () => void invoke(attacker).then(resolve, reject));
+      const host = world.hosts.find((each) => each.agentAddress === address);
+      if (!host?.isOn || !this.hasRoute(client.place, host, "agent") || world.strikes("lostCall", 15))
+        return fail(TIMED_OUT);
+      if (host.agent === undefined) return fail(REFUSED);
+      if (host.has("expired")) return fail(REJECTED);
+      const { process: server, api } = host.agent;
+      const delayMs = random.between(1, world.strikes("delayedCall", 25) ? 15_000 : 30);
+      if (delayMs > settings.timeoutMs || server.isPaused) fail(TIMED_OUT);
+      const reset = (): void => fail(REFUSED);
+      server.onExit.add(reset);
+      const respond = (deliver: () => void): void => {
+        if (!server.isAlive) return;
+        server.onExit.delete(reset);
+        if (!this.hasRoute(client.place, host, "agent") || world.strikes("lostResponse", 15))
+          return fail(TIMED_OUT);
+        client.after(random.between(1, world.strikes("delayedCall", 15) ? 4000 : 30), deliver);
+      };
+      server.after(delayMs, () => {
+        invoke(api).then(
+          (result) => respond(() => resolve(result)),
+          (error: unknown) =>
+            isExpected(error) || !server.isAlive ? respond(() => reject(error)) : world.fail(error),
+        );
+      });
+    });
+  }
+}

@@ -1,0 +1,193 @@
+/** A person at a laptop, who runs the real commands. */
+import { Departure } from "#agent/membership/departure.ts";
+import type { AgentNetwork } from "#agent/ports/network.ts";
+import { readHints } from "#agent/recovery/find-machines.ts";
+import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
+import type { FullPlan } from "#agent/rules/confirm-plan.ts";
+import type { RecoveryDecision } from "#agent/rules/plan-recovery.ts";
+import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
+import type { SilentMember } from "#agent/rules/silent-members.ts";
+import { adoptCluster } from "#agent/token/adopt-cluster.ts";
+import { resizeToken } from "#client/signed/manage-token.ts";
+import { EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
+import { watchDeparture } from "./checkers/departures-are-safe.ts";
+import type { Cluster } from "./etcd/cluster.ts";
+import { ClusterClient } from "./etcd/cluster-client.ts";
+import { parseId } from "./etcd/log.ts";
+import type { Host } from "./host.ts";
+import { type Place, Process } from "./process.ts";
+import type { World } from "./world.ts";
+
+const DEPARTURE_MS = 20_000;
+
+export interface Command extends Partial<Omit<RecoveryRequest, "report">> {
+  /** `--machine`, with which the command does not ask the service. */
+  readonly machines?: readonly Host[];
+  /** Decides the order of two attempts. Random by default. */
+  readonly attemptId?: string;
+  readonly confirmGone?: (member: SilentMember) => boolean;
+  /** Runs while the operator reads the plan. */
+  readonly beforeYes?: (plan: FullPlan) => unknown;
+}
+
+export interface CommandResult {
+  readonly output: string;
+  readonly error: RefusedError | EnvironmentError | undefined;
+  /** Why the command was blocked, if it was. */
+  readonly decision: RecoveryDecision | undefined;
+}
+
+export class Operator implements Place {
+  readonly name: string;
+  pausedUntilMs = 0;
+  clockAheadMs = 0;
+  readonly #world: World;
+  #process: Process | undefined;
+
+  constructor(world: World, name: string) {
+    this.#world = world;
+    this.name = name;
+  }
+
+  /** Presses Ctrl-C. */
+  interrupt(): void {
+    this.#process?.kill();
+  }
+
+  /** `quorate recover`, or `quorate restore` if the command has a time. */
+  async recover({
+    machines = [],
+    attemptId = this.#drawAttemptId(),
+    confirmGone,
+    beforeYes,
+    ...request
+  }: Command = {}): Promise<CommandResult> {
+    const world = this.#world;
+    let output = "";
+    const error = await this.#run(`recover ${JSON.stringify(request)}`, async (process) => {
+      const agents = world.network.openAgents(process);
+      const connect: AgentNetwork["connect"] = (address, signal) => {
+        const agent = agents.connect(address, signal);
+        return {
+          ...agent,
+          recover(order) {
+            world.recoveries.set(order.id, {
+              order,
+              announcesLoss: output.includes("WILL BE LOST"),
+              frozen: new Map(),
+              excuses: new Map(),
+            });
+            // Without the token, the plan shows the number of machines as the size.
+            world.sizeMax = Math.max(world.sizeMax, order.request.size ?? 0);
+            return agent.recover(order);
+          },
+        };
+      };
+      const token = world.service.connect(process);
+      await recoverCluster(
+        {
+          network: { ...agents, connect },
+          clock: process.clock(),
+          signal: new AbortController().signal,
+          print: (line) => {
+            output += `${line}\n`;
+            if (line !== "") world.note(`${this.name}: ${line}`);
+          },
+          readHints: () => (machines.length === 0 ? readHints(token) : Promise.resolve({ contacts: [] })),
+          addresses: machines.map(({ agentAddress }) => agentAddress),
+          attemptId,
+          waitMs: 3000,
+          confirmGone: (member) => Promise.resolve(confirmGone?.(member) ?? false),
+          confirmPlan: async (plan) => void (await beforeYes?.(plan)),
+          onHandover: () => undefined,
+        },
+        { gone: [], ...request },
+      );
+      const recovery = world.recoveries.get(attemptId);
+      world.check(
+        recovery === undefined || recovery.lineage !== undefined,
+        "true-success",
+        `${this.name}'s command succeeds without a commit`,
+      );
+    });
+    const decision = error instanceof RecoveryBlockedError ? error.decision : undefined;
+    if (decision !== undefined && decision.type !== "healthy")
+      world.states.add(`obstacle: ${decision.type === "plan" ? "not declared gone" : decision.type}`);
+    return { output, error, decision };
+  }
+
+  /** `quorate leave` */
+  leave(name: string): Promise<CommandResult["error"]> {
+    return this.#run(`leave ${name}`, (process) =>
+      this.#depart(process, 0, (departure) => departure.leave(name)),
+    );
+  }
+
+  /** `quorate token resize` */
+  resize(size: number): Promise<CommandResult["error"]> {
+    const world = this.#world;
+    world.size = size;
+    world.sizeMax = Math.max(world.sizeMax, size);
+    return this.#run(`resize ${size}`, async (process) => {
+      await resizeToken(world.service.connect(process), size, true);
+      await this.#depart(process, size, (departure) => departure.shrink(size));
+    });
+  }
+
+  /** `quorate adopt --yes` */
+  adopt(cluster: Cluster): Promise<CommandResult["error"]> {
+    const readCluster = () =>
+      Promise.resolve({ clusterId: cluster.id, members: cluster.committed.members, isLeader: true });
+    this.#world.reach("token adopted");
+    return this.#run("adopt", (process) =>
+      adoptCluster({ token: this.#world.service.connect(process), readCluster }, { supersedes: true }),
+    );
+  }
+
+  #drawAttemptId(): string {
+    return `${this.#world.random.below(10)}${this.#world.createId()}`.padEnd(32, "0");
+  }
+
+  async #depart(
+    process: Process,
+    size: number,
+    work: (departure: Departure) => Promise<unknown>,
+  ): Promise<void> {
+    const { service, states, time } = this.#world;
+    const { report } = await service.connect(process).read();
+    if (report === undefined) return;
+    const client = new ClusterClient(process, {
+      id: parseId(report.clusterId),
+      peerUrls: report.members.flatMap(({ peerUrls }) => peerUrls),
+    });
+    client.checkRemoval = watchDeparture(size, time.now + DEPARTURE_MS / 2);
+    const events = {
+      waits: () => undefined,
+      elected: () => states.add("leader moved"),
+      removed: () => states.add("left"),
+    };
+    process.after(DEPARTURE_MS, () => process.kill());
+    await work(new Departure(client, process.clock(), events, DEPARTURE_MS / 2));
+  }
+
+  async #run(command: string, work: (process: Process) => Promise<unknown>): Promise<CommandResult["error"]> {
+    const world = this.#world;
+    const process = new Process(world, this);
+    this.#process = process;
+    world.note(`${this.name}: $ ${command}`);
+    const killed = new Promise(
+      (_, reject) => void process.onExit.add(() => reject(new EnvironmentError("timeout", "interrupted"))),
+    );
+    try {
+      await Promise.race([work(process), killed]);
+      return undefined;
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      if (error.code === "removal_refused") world.states.add("leave rejected");
+      world.note(`${this.name}: ${error.message}`);
+      return error;
+    } finally {
+      process.kill();
+    }
+  }
+}

@@ -1,0 +1,21 @@
+/** The truth about one attempt: what the operator has accepted, who took part, and what came of it. */
+import type { AgentState } from "#agent/rules/agent-state.ts";
+import type { Lineage } from "#agent/rules/lineage.ts";
+import type { RecoveryOrder } from "#agent/rules/recovery-request.ts";
+import type { AgentState as Counter } from "./coverage.ts";
+import type { Cluster, Data } from "./etcd/cluster.ts";
+import type { Entry } from "./etcd/log.ts";
+import type { Volume } from "./volume.ts";
+
+export interface Recovery {
+  readonly order: RecoveryOrder;
+  /** Whether the text that the operator has accepted warns of a loss. */
+  readonly announcesLoss: boolean;
+  /** The disks that have recorded the attempt, with their state before that. */
+  readonly frozen: Map<Volume, { readonly state: AgentState; readonly data: Data | undefined }>;
+  source?: { readonly cluster: Cluster; readonly last: Entry };
+  /** Set by the commit. */
+  lineage?: Lineage;
+  /** For each earlier cluster that this recovery had no means to stop, the reason. */
+  readonly excuses: Map<Cluster, Counter>;
+}

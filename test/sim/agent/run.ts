@@ -1,0 +1,92 @@
+/** Runs one seed: a cluster is founded, meets the faults that the seed draws, and must then heal. */
+import { Random } from "../random.ts";
+import { type Failure, failureOf, type Outcome } from "../run.ts";
+import { checkHealing, findIllness } from "./checkers/cluster-heals.ts";
+import { ACCIDENTS, type AgentState, EVENTS, type Fault } from "./coverage.ts";
+import { injectFaults } from "./faults.ts";
+import { type Settings, World } from "./world.ts";
+
+/** Together, these make one recovery follow another, on both sides of a partition. */
+const STORM: readonly Fault[] = ["partition", "secondOperator", "carelessGone", "restore", "from"];
+
+/** @param keptLines How many of the last events to keep as text. */
+export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome<AgentState>> {
+  const random = new Random(seed);
+  const hasSignatures = seed % 300 === 100;
+  const isStormy = seed % 10 === 7;
+  const disturbsFounding = random.chance(hasSignatures ? 700 : 100);
+  const world = new World(random, drawSettings(random, hasSignatures, disturbsFounding), keptLines);
+  const { time, trace } = world;
+  const enabled = [...(isStormy ? STORM : []), ...drawFaults(random)];
+  if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
+  const { stackTraceLimit } = Error;
+  let failure: Failure | undefined;
+  let restTicks = 0;
+  // Most calls to a dead machine end in an error, whose stack only a replay needs.
+  if (keptLines === 0) Error.stackTraceLimit = 0;
+  try {
+    world.note(JSON.stringify(world.settings));
+    await world.run(async () => {
+      if (!disturbsFounding)
+        world.check(
+          await world.waitFor(() => findIllness(world) === undefined, 60_000),
+          "cluster-heals",
+          "the founding fails without a fault",
+        );
+      await injectFaults(world, enabled, isStormy ? 45_000 : random.pick([10_000, 15_000, 30_000]));
+      const sinceMs = time.now;
+      await checkHealing(world);
+      restTicks = Math.round((time.now - sinceMs) / 1000);
+    });
+  } catch (error) {
+    failure = failureOf(error);
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+  return {
+    seed,
+    steps: trace.steps,
+    hash: trace.text,
+    failure,
+    faults: world.faults.counts,
+    states: world.states.counts,
+    restTicks,
+    lines: [...trace.lines],
+  };
+}
+
+function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: boolean): Settings {
+  return {
+    size: random.pick([1, 2, 3, 3, 3, 3, 4, 5]),
+    foundingWindowMs: disturbsFounding ? 30_000 : 3000,
+    replaceAfterMs: random.pick([5000, 15_000]),
+    backups: random.pick(["none", "shared", "shared", "local"]),
+    timeoutMs: random.pick([1000, 1000, 5000]),
+    backupIntervalMs: 20_000,
+    rejoin: random.chance(800),
+    isSpare: random.chance(700),
+    hasOwnPorts: random.chance(200),
+    isStrict: random.chance(500),
+    hasSignatures,
+  };
+}
+
+/** Some runs have no fault, and some only one kind, because many faults at once hide each other. */
+function drawFaults(random: Random): Fault[] {
+  if (random.chance(10)) return [];
+  if (random.chance(100)) return [random.pick([...EVENTS, ...ACCIDENTS])];
+  const permille = random.pick([60, 150, 500]);
+  const outage = random.pick([
+    "partition",
+    "partition",
+    "powerCut",
+    "disaster",
+    "allNewAddresses",
+    "destroyed",
+  ] as const);
+  return [
+    outage,
+    ...EVENTS.filter(() => random.chance(permille)),
+    ...ACCIDENTS.filter(() => random.chance(400)),
+  ];
+}

@@ -1,0 +1,242 @@
+/** The discovery service: its real rules, behind a front that may lie. */
+import type { TokenPort } from "#agent/token/token-reader.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
+import type { Rules, TokenState } from "#discovery/rules/cluster-rules.ts";
+import { acceptMessage, isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
+import { healthOf } from "#discovery/rules/signed/current-members.ts";
+import { anyMessageIn, reportOf } from "#discovery/rules/signed/stored-messages.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { HostileService, LIES, type Lie, type ServiceAnswer } from "#test/support/hostile/hostile-service.ts";
+import type { HttpClient } from "#wire/client/http-client.ts";
+import type { HealthVerdict } from "#wire/signed/judge-health.ts";
+import {
+  type Envelope,
+  isLive,
+  type Message,
+  type MessageOf,
+  type Purpose,
+  type Report,
+  type SignedState,
+} from "#wire/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { checkAcceptedReport } from "./checkers/reports-advance.ts";
+import type { Process } from "./process.ts";
+import type { World } from "./world.ts";
+
+export const TRAP_HOST = "trap";
+const KEY = new TokenKey("5".repeat(64));
+const RULES: Rules = { maxSize: 9, tokenTtlMs: 86_400_000, allowedDomains: [] };
+const CODES = new Map<number, ErrorCode>([
+  [404, "token_unknown"],
+  [409, "report_stale"],
+  [410, "token_retired"],
+]);
+/** These need no forgery, so they can be told without real signatures. */
+const AUTHENTIC_LIES: readonly Lie[] = [
+  "withheld",
+  "reopened",
+  "oldReport",
+  "oldFounders",
+  "oldPartners",
+  "split",
+  "repeated",
+  "reordered",
+  "swallowed",
+  "replayedUpstream",
+  "wrongStatus",
+];
+
+export class Service {
+  /** The whole registry. */
+  state: TokenState;
+  isDown = false;
+  /** Each answer is one of these. Undefined is the truth. */
+  lies: readonly (Lie | undefined)[] = [undefined];
+  /** Whether it has neither lied nor lost anything so far. */
+  isFaithful = true;
+  readonly possibleLies: readonly Lie[];
+  readonly history: TokenState[] = [];
+  reportCount = 0;
+  readonly key: TokenPort["key"];
+  readonly #world: World;
+  readonly #hostile: HostileService;
+  readonly #opened = new Map<string, Verified<Message>>();
+  /** The messages that the hostile front has not seen yet. It is slow, so it only catches up before a lie. */
+  readonly #unheard: { readonly client: string; readonly envelope: Envelope }[] = [];
+  #count = 0;
+
+  constructor(world: World) {
+    const { token } = KEY;
+    const sign = (message: Unsigned): Envelope => ({
+      key: "",
+      signature: String(++this.#count),
+      message: JSON.stringify({ ...message, token }),
+    });
+    this.#world = world;
+    this.#hostile = new HostileService(world.random, `http://${TRAP_HOST}:2380`);
+    this.key = world.settings.hasSignatures ? KEY : { token, sign };
+    this.possibleLies = world.settings.hasSignatures ? LIES : AUTHENTIC_LIES;
+  }
+
+  get report(): Report | undefined {
+    return isSignedCluster(this.state) ? reportOf(this.state) : undefined;
+  }
+
+  /** What the token's page says. */
+  get verdict(): HealthVerdict | undefined {
+    return isSignedCluster(this.state) ? healthOf(this.state, this.#world.date) : undefined;
+  }
+
+  /** Loses the registry, or goes back to an earlier one. */
+  reset(state?: TokenState): void {
+    this.state = state;
+    this.isFaithful = false;
+  }
+
+  /** Posts a message without faults, and ignores a rejection. */
+  publish(message: Unsigned): void {
+    const envelope = this.key.sign(message);
+    this.#unheard.push({ client: "", envelope });
+    this.#answerHonestly(JSON.stringify(envelope));
+  }
+
+  connect(process: Process): TokenPort {
+    if (this.#world.settings.hasSignatures) return this.#connectRealClient(process);
+    const request = async (envelope?: Envelope): Promise<VerifiedState> => {
+      const client = process.place.name;
+      await this.#travel(process);
+      const lie = this.#chooseLie();
+      if (lie === undefined && envelope !== undefined) this.#unheard.push({ client, envelope });
+      const state =
+        lie === undefined
+          ? this.#accept(envelope)
+          : parseAnswer(await this.#answer(lie, client, JSON.stringify(envelope)));
+      if (envelope !== undefined) await this.#travel(process);
+      return this.#openState(state);
+    };
+    const stamp = (message: Unsigned): Unsigned =>
+      message.purpose === "report" || message.purpose === "announcement"
+        ? { ...message, time: this.#world.date }
+        : message;
+    return {
+      key: this.key,
+      retryAfterMs: 0,
+      checkClock: () => undefined,
+      read: () => request(),
+      post: (message) => request("signature" in message ? message : this.key.sign(stamp(message))),
+    };
+  }
+
+  #connectRealClient(process: Process): TokenPort {
+    const { name } = process.place;
+    const request: HttpClient["request"] = async (url, content) => {
+      const sent = url.href + JSON.stringify(content);
+      this.#world.check(
+        !sent.includes(KEY.reveal()),
+        "secret-stays",
+        `${name} sends the secret to the service`,
+      );
+      await this.#travel(process);
+      const answer = await this.#answer(this.#chooseLie(), name, content.body?.toString());
+      await this.#travel(process);
+      return { ...answer, bytes: new Uint8Array() };
+    };
+    return new SignedToken({ url: new URL(`http://discovery.example/${KEY.token}`), http: { request } }, KEY);
+  }
+
+  async #travel(process: Process): Promise<void> {
+    const world = this.#world;
+    await process.sleep(world.random.between(1, world.strikes("delayedCall", 15) ? 10_000 : 60));
+    if (this.isDown || world.strikes("lostCall", 15))
+      throw new EnvironmentError("service_unavailable", "the service does not answer");
+  }
+
+  #chooseLie(): Lie | undefined {
+    const lie = this.lies[this.#world.random.below(this.lies.length)];
+    if (lie === undefined) return undefined;
+    this.isFaithful = false;
+    this.#world.faults.add(lie);
+    return lie;
+  }
+
+  async #answer(lie: Lie | undefined, client: string, body: string | undefined): Promise<ServiceAnswer> {
+    for (const each of this.#unheard.splice(0))
+      await this.#hostile.answer(undefined, each.client, JSON.stringify(each.envelope), () =>
+        Promise.resolve({ status: 503, headers: {}, body: "" }),
+      );
+    return this.#hostile.answer(lie, client, body, (sent) => Promise.resolve(this.#answerHonestly(sent)));
+  }
+
+  #answerHonestly(body: string | undefined): ServiceAnswer {
+    const headers = { date: new Date(this.#world.date).toUTCString() };
+    try {
+      return {
+        status: 200,
+        headers,
+        body: JSON.stringify(this.#accept(body === undefined ? undefined : (JSON.parse(body) as Envelope))),
+      };
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      const [status = 403] = [...CODES].find(([, code]) => code === error.code) ?? [];
+      return { status, headers, body: JSON.stringify({ cause: error.message }) };
+    }
+  }
+
+  #accept(envelope: Envelope | undefined): SignedState {
+    const { date: now, states } = this.#world;
+    if (envelope !== undefined) {
+      const { report, state } = this;
+      const from = "10.0.0.1";
+      const message = anyMessageIn(envelope);
+      const moment = { now, systemNow: now, nextIndex: 10 * ++this.#count };
+      this.state = acceptMessage(
+        RULES,
+        state,
+        { message, envelope, from, creator: () => ({ from }) },
+        moment,
+      ).state;
+      this.history.push(this.state);
+      if (message.purpose === "report") {
+        this.reportCount++;
+        if (state === undefined) states.add("token created again");
+        checkAcceptedReport(this.#world, report, message);
+      }
+    }
+    if (!isSignedCluster(this.state)) throw new RefusedError("token_unknown", "the token is unknown");
+    const { descriptor, registrations, report, announcements } = this.state.signed;
+    return { descriptor, registrations, report, announcements, reportDue: isReportDue(this.state, now) };
+  }
+
+  #openState({
+    descriptor,
+    registrations,
+    report,
+    announcements = [],
+    reportDue = false,
+  }: SignedState): VerifiedState {
+    return {
+      descriptor: descriptor && this.#open<"descriptor">(descriptor),
+      registrations:
+        descriptor === undefined ? [] : registrations.map((each) => this.#open<"registration">(each)),
+      report: report && this.#open<"report">(report),
+      announcements: announcements
+        .map((each) => this.#open<"announcement">(each))
+        .filter((each) => isLive(each, this.#world.date)),
+      isReportDue: reportDue,
+    };
+  }
+
+  #open<P extends Purpose>(envelope: Envelope): Verified<MessageOf<P>> {
+    const message = this.#opened.get(envelope.signature) ?? { ...anyMessageIn(envelope), envelope };
+    this.#opened.set(envelope.signature, message);
+    return message as Verified<MessageOf<P>>;
+  }
+}
+
+function parseAnswer({ status, body }: ServiceAnswer): SignedState {
+  if (status === 200) return JSON.parse(body) as SignedState;
+  if (status >= 429) throw new EnvironmentError("service_unavailable", `the service answered ${status}`);
+  throw new RefusedError(CODES.get(status) ?? "refused_by_service", `the service answered ${status}`);
+}

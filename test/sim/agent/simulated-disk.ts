@@ -1,0 +1,270 @@
+/** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
+import { newestFirst } from "#agent/backup/backup-info.ts";
+import type { BuildOptions, Disk } from "#agent/ports/disk.ts";
+import type { AgentState } from "#agent/rules/agent-state.ts";
+import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
+import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
+import { must } from "#lib/assert.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { type Backup, listVisible, storeBackup } from "./backups.ts";
+import { checkSource } from "./checkers/acknowledged-is-kept.ts";
+import { checkDiscard, checkInstall, checkMoveAside } from "./checkers/data-is-kept.ts";
+import { findExcuses } from "./checkers/one-cluster-serves.ts";
+import { checkRevision } from "./checkers/revisions-rise.ts";
+import { Cluster, createData, type Data } from "./etcd/cluster.ts";
+import type { Host } from "./host.ts";
+import type { Process } from "./process.ts";
+import type { Recovery } from "./recovery.ts";
+import type { Volume } from "./volume.ts";
+
+export class SimulatedDisk implements Disk {
+  readonly mark: Disk["mark"];
+  readonly #host: Host;
+  readonly #volume: Volume;
+  readonly #process: Process;
+  #fetched: Backup | undefined;
+  #source: Recovery["source"];
+
+  constructor(host: Host, process: Process) {
+    const { volume, world } = host;
+    this.#host = host;
+    this.#volume = volume;
+    this.#process = process;
+    this.mark = {
+      read: () => volume.nonce,
+      create: () => {
+        const nonce = world.createId().padStart(32, "0");
+        this.#write(() => (volume.nonce = nonce));
+        return nonce;
+      },
+      remove: () => {
+        if (volume.nonce !== undefined) this.#write(() => (volume.nonce = undefined));
+      },
+    };
+  }
+
+  readState(): AgentState {
+    return this.#volume.state;
+  }
+
+  writeState(state: AgentState): void {
+    this.#checkSpace();
+    this.#write(() => {
+      this.#noteAttempts(state);
+      this.#volume.state = state;
+      this.#host.onStateWritten?.(state);
+    });
+    if (this.#host.world.strikes("failedSync", 20))
+      throw new EnvironmentError("disk_error", "cannot sync the folder");
+    if (this.#process.isAlive) this.noteCommit();
+  }
+
+  /** A commit counts once its agent can act on it: after a write that has succeeded, or after a restart. */
+  noteCommit(): void {
+    const { world } = this.#host;
+    const { staged, state } = this.#volume;
+    if (state.founding !== "install" || staged === undefined || world.clusters.includes(staged.cluster))
+      return;
+    const { cluster } = staged;
+    const recovery = must(cluster.recovery, () => "a cluster was built without an operator's order");
+    recovery.lineage = must(state.lineage, () => "a commit has a lineage");
+    this.#host.note(
+      `commits ${cluster.id} from ${recovery.source?.cluster.id}, gone: ${recovery.order.request.gone.join()}`,
+    );
+    cluster.hosts.add(this.#host);
+    findExcuses(world, cluster, recovery);
+    checkSource(world, recovery);
+    checkRevision(world, cluster, recovery);
+    world.clusters.push(cluster);
+  }
+
+  freeBytes(): number {
+    return this.#host.has("diskFull") || this.#host.has("littleSpace") ? 38e6 : 1e10;
+  }
+
+  readData(): StoredData | undefined {
+    return this.#volume.data && this.#describe(this.#volume.data, false);
+  }
+
+  readIdentity(): ReturnType<Disk["readIdentity"]> {
+    const { data } = this.#volume;
+    if (data === undefined || data.damage === "log") return undefined;
+    return { clusterId: data.cluster.id, memberId: data.memberId, members: [], path: "/data" };
+  }
+
+  async inspectData(signal: AbortSignal): Promise<StoredData | undefined> {
+    const found = this.#volume.data && this.#describe(this.#volume.data, true);
+    await this.#work(signal, 300);
+    return found;
+  }
+
+  inspectAside(): Promise<readonly StoredData[]> {
+    return Promise.resolve(this.#volume.aside.map((data, at) => this.#describe(data, true, `aside-${at}`)));
+  }
+
+  prepareToJoin(): void {
+    this.#checkSpace();
+  }
+
+  moveAside(): void {
+    this.#write(() => {
+      checkMoveAside(this.#host);
+      this.#clear();
+    });
+  }
+
+  async listBackups(
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly ListedBackup[] | undefined> {
+    await this.#work(signal, 300);
+    return this.#findBackups(origin)
+      ?.map(({ listed }) => listed)
+      .toSorted(newestFirst);
+  }
+
+  async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
+    await this.#work(signal, 1000);
+    this.#checkSpace();
+    const backup = this.#findBackups(origin)?.find(({ listed }) => listed.name === name);
+    if (backup === undefined) throw new EnvironmentError("backup_failed", `cannot fetch ${name}`);
+    if (backup.isDamaged) throw new RefusedError("backup_damaged", `${name} is damaged`);
+    this.#fetched = backup;
+  }
+
+  async backUpStopped(generation: number, signal: AbortSignal): Promise<void> {
+    await this.#work(signal, 1000);
+    const { cluster, last } = this.#readStopped(undefined);
+    this.#write(() =>
+      storeBackup(this.#host, cluster, last, { generation, time: this.#process.clock().date() }),
+    );
+  }
+
+  async build(
+    { source, cluster: founded, revision }: BuildOptions,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const { world } = this.#host;
+    await this.#work(signal, 3000);
+    this.#checkSpace();
+    if (this.#host.has("buildFails")) throw new EnvironmentError("job_failed", "out of memory");
+    const from =
+      source.type === "data"
+        ? this.#readStopped(source.folder)
+        : must(this.#fetched, () => "no backup was fetched");
+    if (revision <= from.last.revision) throw new RefusedError("not_recovered", "the revision would fall");
+    if ("flushed" in from && from.flushed.write !== from.last.write)
+      world.states.add("recovered writes beyond the database");
+    const cluster = new Cluster(founded, from.last, revision);
+    const attempt = this.#volume.state.attempts.find(({ clusterId }) => clusterId === cluster.id);
+    cluster.recovery = world.recoveries.get(attempt?.id ?? "");
+    this.#source = { cluster: from.cluster, last: from.last };
+    if (cluster.recovery !== undefined) cluster.recovery.source = this.#source;
+    this.#write(
+      () =>
+        (this.#volume.staged = createData(
+          cluster,
+          cluster.first.members[0]?.id ?? "",
+          cluster.first,
+          world.time.now,
+        )),
+    );
+    return from.last.leftIds;
+  }
+
+  install(): void {
+    const { staged } = this.#volume;
+    if (staged === undefined) return;
+    if (this.#source === undefined) this.#host.world.states.add("installed after a crash");
+    this.#write(() => {
+      checkInstall(this.#host, staged);
+      this.#clear();
+    });
+    this.#write(() => {
+      this.#host.setData(staged);
+      this.#volume.staged = undefined;
+    });
+  }
+
+  discard(): void {
+    this.#fetched = undefined;
+    if (this.#volume.staged === undefined) return;
+    this.#write(() => {
+      checkDiscard(this.#host);
+      this.#volume.staged = undefined;
+    });
+  }
+
+  #noteAttempts({ attempts, aborted }: AgentState): void {
+    const { recoveries, states } = this.#host.world;
+    const { state, data } = this.#volume;
+    if (aborted.length > state.aborted.length) states.add("attempt aborted");
+    for (const { id } of attempts) {
+      const frozen = recoveries.get(id)?.frozen;
+      if (frozen?.has(this.#volume) !== false) continue;
+      frozen.set(this.#volume, { state, data });
+      if (state.attempts.length > 0) states.add("two attempts open");
+    }
+  }
+
+  #findBackups(origin: BackupOrigin | undefined): readonly Backup[] | undefined {
+    return origin === undefined ? listVisible(this.#host) : this.#host.world.bucket;
+  }
+
+  #readStopped(folder: string | undefined): Data {
+    const { world, member, name } = this.#host;
+    world.check(member === undefined, "stopped-first", `${name} copies its data while its member runs`);
+    const data =
+      folder === undefined ? this.#volume.data : this.#volume.aside.find((_, at) => folder === `aside-${at}`);
+    if (data === undefined || data.damage !== undefined)
+      throw new EnvironmentError("backend_damaged", "the data is damaged");
+    return data;
+  }
+
+  #clear(): void {
+    const volume = this.#volume;
+    if (volume.data !== undefined) volume.aside = [...volume.aside, volume.data];
+    volume.data = undefined;
+    volume.nonce = undefined;
+  }
+
+  #describe(
+    { cluster, memberId, last, flushed, damage, writtenAtMs }: Data,
+    isThorough: boolean,
+    folder?: string,
+  ): StoredData {
+    const { world, clockAheadMs } = this.#host;
+    const path = `/data/${folder ?? ""}`;
+    if (damage === "log") return { path, folder, members: [], damage: "the log is missing" };
+    const isDamaged = damage === "light" || (damage === "deep" && isThorough);
+    const writtenAt = world.date + clockAheadMs - (world.time.now - writtenAtMs);
+    const contents = {
+      lastEntry: { term: last.term, index: last.index },
+      revision: flushed.revision,
+      bytes: 35e6,
+      writtenAt,
+      leftIds: flushed.leftIds,
+    };
+    return {
+      path,
+      folder,
+      clusterId: cluster.id,
+      memberId,
+      members: damage === "light" ? [] : last.members,
+      damage: isDamaged ? "the database is damaged" : undefined,
+      contents: isThorough && !isDamaged ? contents : undefined,
+    };
+  }
+
+  #checkSpace(): void {
+    if (this.#host.has("diskFull")) throw new EnvironmentError("disk_error", "no space left on the device");
+  }
+
+  #write(change: () => unknown): void {
+    this.#host.writeDurably(this.#process, change);
+  }
+
+  #work(signal: AbortSignal, maxMs: number): Promise<void> {
+    return this.#process.sleep(this.#host.world.random.between(maxMs / 10, maxMs), signal);
+  }
+}

@@ -1,0 +1,32 @@
+/** Everything on a machine that outlasts a crash. */
+import { type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { type ReportMemory, reportMemory } from "#agent/token/report-memory.ts";
+import type { Data } from "./etcd/cluster.ts";
+
+export class Volume {
+  state: AgentState = EMPTY_STATE;
+  data: Data | undefined;
+  aside: readonly Data[] = [];
+  staged: Data | undefined;
+  nonce: string | undefined;
+  readonly memory: ReportMemory = reportMemory("");
+  /** Whether it is a copy, or has one. */
+  hasTwin = false;
+
+  /** The current data comes first. */
+  get allData(): readonly Data[] {
+    return this.data === undefined ? this.aside : [this.data, ...this.aside];
+  }
+
+  copy(): Volume {
+    const copy = new Volume();
+    copy.state = this.state;
+    copy.data = this.data && { ...this.data, isCopy: true };
+    copy.staged = this.staged && { ...this.staged, isCopy: true };
+    copy.aside = this.aside;
+    copy.memory.keep(this.memory.report);
+    copy.hasTwin = true;
+    this.hasTwin = true;
+    return copy;
+  }
+}

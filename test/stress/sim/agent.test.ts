@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
+import { runAgentSeed } from "#test/sim/agent/run.ts";
+import { Report } from "#test/sim/report.ts";
+
+/** A slice of what `npm run sim` runs, and more of the few seeds that have real signatures. */
+const SEEDS = [
+  ...Array.from({ length: 399 }, (_, at) => at + 1),
+  ...Array.from({ length: 10 }, (_, at) => 400 + 300 * at),
+];
+
+test(`${SEEDS.length} simulated clusters meet every fault and every obstacle without a violation`, async () => {
+  const report = new Report(AGENT_STATES, AGENT_FAULTS);
+  for (const seed of SEEDS) {
+    const outcome = await runAgentSeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of agent --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = Object.entries({ ...report.faults.counts, ...report.states.counts });
+  // Excuses, and ends other than a healed cluster, are meant to be rare.
+  expect(counts.filter(([name, count]) => count === 0 && !/^(?:excused|end:)/.test(name))).toEqual([]);
+  expect(report.states.counts["end: healed"]).toBeGreaterThan(0.8 * SEEDS.length);
+});

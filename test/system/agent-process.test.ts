@@ -1,0 +1,112 @@
+/** An agent and its member live and die together, whatever happens to the agent or its log. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { identifyProcess } from "#agent/member/process/process-identity.ts";
+import { type EtcdBinaries, etcd35, QUORATE } from "../support/lab/binaries.ts";
+import { allHealthy, type Member, READY, startMember } from "../support/lab/etcd.ts";
+import { eventually } from "../support/lab/eventually.ts";
+import { type Lab, openLab } from "../support/lab/lab.ts";
+import { Quorate } from "../support/lab/quorate.ts";
+import { shared } from "../support/lab/shared.ts";
+
+const PLANTED = `process.on("SIGUSR2", () => { throw new Error("a planted bug"); });`;
+const sharedService = shared((lab) => Quorate.start(lab));
+
+/** Returns the command for a cluster of one. @param shell A script that runs the agent as "$@". */
+async function wrap(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  program: readonly string[],
+  shell = 'exec "$@"',
+): Promise<EtcdBinaries> {
+  const url = await (await sharedService(lab)).newSignedToken(1);
+  const script = `export QUORATE_DISCOVERY='${url}'; ${shell}`;
+  return { ...etcd, etcd: "sh", command: ["-c", script, "sh", QUORATE, "join", "--", ...program] };
+}
+
+/** @returns a PATH on which the script comes first. */
+function shadowProgram(lab: Lab, name: string, script: string): string {
+  const folder = join(lab.dir, "bin");
+  mkdirSync(folder);
+  writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return `${folder}:${process.env["PATH"]}`;
+}
+
+async function findChild(lab: Lab, { program }: Member): Promise<number> {
+  await program.says(READY);
+  return Number(await lab.ok("pgrep", ["-P", `${program.pid}`, "-f", "--", "--data-dir"]));
+}
+
+test("an agent survives an exception and a second agent, and its member dies when it is killed", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const etcd = await wrap(lab, plain, [plain.etcd]);
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(PLANTED)}` };
+  const first = await startMember(lab, etcd, { name: "a", flags: [], env });
+  const child = await findChild(lab, first);
+  first.program.kill("SIGUSR2");
+  await first.program.says(/a planted bug/);
+  const second = await startMember(lab, etcd, { ...first, flags: [] });
+  expect(await second.program.ends()).toMatchObject({ code: 1 });
+  expect(second.program.output).toContain("in use by another `quorate join`");
+  await allHealthy([first]);
+
+  first.program.kill("SIGKILL");
+  await eventually("the member has ended", () =>
+    Promise.resolve(identifyProcess(child) === undefined || undefined),
+  );
+});
+
+test("without setpriv, the next agent stops the orphan, and exits with its own member's code", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const etcd = await wrap(lab, plain, [plain.etcd]);
+  const env = { PATH: shadowProgram(lab, "setpriv", "exit 1") };
+  const first = await startMember(lab, etcd, { name: "a", flags: [], env });
+  const orphan = await findChild(lab, first);
+  context.onTestFinished(() => void (identifyProcess(orphan) && process.kill(orphan, "SIGKILL")));
+  first.program.kill("SIGKILL");
+  const second = await startMember(lab, etcd, { ...first, flags: [] });
+  await second.program.says(/stopping a member that has outlived its agent/);
+  await second.program.says(READY);
+  expect(identifyProcess(orphan)).toBeUndefined();
+
+  second.program.kill("SIGHUP");
+  expect(await second.program.ends()).toEqual({ code: 129, signal: null });
+});
+
+test.for(["etcd", "node"])(
+  "a member starts although its log is on a full disk (%s)",
+  async (kind, context) => {
+    const [lab, plain] = openLab(context, etcd35);
+    const program = kind === "etcd" ? [plain.etcd] : ["quorate", "node"];
+    const etcd = await wrap(lab, plain, program, 'exec "$@" >/dev/full 2>&1');
+    const member = await startMember(lab, etcd, { name: "a", flags: [] });
+    await allHealthy([member]);
+    expect(await member.program.stop()).toEqual({ code: 0, signal: null });
+  },
+);
+
+test("a node sees no secret, reports readiness for its agent, and stops cleanly on Ctrl-C", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const node = await wrap(lab, plain, ["quorate", "node"]);
+  const calls = join(lab.dir, "calls");
+  const PATH = shadowProgram(lab, "systemd-notify", `echo "$*" >> ${calls}`);
+  const env = { PATH, NOTIFY_SOCKET: "/run/notify", WATCHDOG_USEC: "600000" };
+  const member = await startMember(lab, node, { name: "a", flags: [], env });
+  const { program } = member;
+  const child = await findChild(lab, member);
+  expect(readFileSync(`/proc/${child}/environ`, "utf8")).not.toMatch(/QUORATE_DISCOVERY|WATCHDOG/);
+  await program.says(/successfully notified/);
+  await eventually(
+    "the agent pings",
+    async () => (await readFile(calls, "utf8")).includes("WATCHDOG") || undefined,
+  );
+
+  process.kill(child, "SIGINT");
+  expect(await program.stop("SIGINT")).toEqual({ code: 0, signal: null });
+  expect(program.output).toContain("closed etcd server");
+  expect(program.output).not.toMatch(/ignores this variable|invalid file|please report it/);
+  const states = new Set(readFileSync(calls, "utf8").trim().split("\n"));
+  expect(states).toEqual(new Set([`--pid=${program.pid} WATCHDOG=1`, `--pid=${program.pid} READY=1`]));
+});

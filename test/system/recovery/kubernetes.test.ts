@@ -1,0 +1,58 @@
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
+import { both, etcd35 } from "#test/support/lab/binaries.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Fleet, fleetsNeed } from "../replacement/fleet.ts";
+
+test("kube-apiserver and the controllers that watch it keep working across a recovery and a restore", async (context) => {
+  const [lab, [[etcd, programs]]] = openLab(context, both(both(etcd35, kubernetes), fleetsNeed));
+  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
+  const backups = join(lab.dir, "backups");
+  fleet.image = { flags: [`--backup-to=${backups}`], env: {} };
+  const hosts = await fleet.found(etcd);
+  const kubectl = await startKubernetes(
+    lab,
+    programs,
+    fleet.hub,
+    hosts.map((host) => fleet.urlOf(host)),
+  );
+  /** Reads the API server's cache, which only its watch of etcd fills. A pod also needs the watches of two controllers. */
+  const awaitPods = (count: number): Promise<true> =>
+    eventually(
+      `there are ${count} pods`,
+      async () => {
+        const { items } = JSON.parse(await kubectl("get", "--raw", "/api/v1/pods?resourceVersion=0")) as {
+          items: unknown[];
+        };
+        return items.length === count || undefined;
+      },
+      SLOW_POLL_MS,
+    );
+  const scale = async (count: number): Promise<void> => {
+    await eventually("the API server is ready", () => kubectl("get", "--raw", "/readyz"), SLOW_POLL_MS);
+    await kubectl("scale", "deployment", "web", `--replicas=${count}`);
+    await awaitPods(count);
+  };
+  await kubectl("create", "deployment", "web", "--image=web");
+  await awaitPods(1);
+
+  const [survivor, ...lost] = hosts;
+  expect(await fleet.etcdctl([survivor], "get", "--prefix", "--keys-only", "/registry/pods/")).toContain(
+    "web",
+  );
+  await Promise.all(lost.map((host) => host.crash()));
+  expectExit(await fleet.operate("recover", "--yes", "--gone=infra2,infra3"), 0, /Done/);
+  await awaitBackup(backups, 2);
+  for (const host of lost) host.start();
+  await fleet.settle(hosts);
+  await scale(3);
+
+  expectExit(await fleet.operate("restore", "--yes", "--time=latest"), 0, /has 3 of 3 members/);
+  await awaitPods(1);
+  await scale(2);
+  await awaitHealthy(fleet);
+});

@@ -1,0 +1,95 @@
+/** Measures what an agent costs at rest, and how long a replacement, a recovery and a restore take. */
+import { match, strictEqual } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { Diary } from "./diary.ts";
+import { Fleet } from "./fleet.ts";
+import type { Host } from "./host.ts";
+
+const WARM_UP_MS = 20_000;
+/** A multiple of the agent's slowest regular task. */
+const REST_MS = 30_000;
+const REPLACE_AFTER_MS = 5000;
+const WRITE_PAUSE_MS = 100;
+/** The unit of the times in /proc. */
+const TICK_MS = 10;
+const GENERATION_REVISIONS = 1e12;
+
+export interface MeasureOptions {
+  readonly kind: EtcdBinaries;
+  /** With TLS and authentication. */
+  readonly isSecure: boolean;
+  /** Gets the lines of a table. */
+  readonly print: (line: string) => void;
+}
+
+export async function measureAgent(lab: Lab, { kind, isSecure, print }: MeasureOptions): Promise<void> {
+  const printRow = (event: string, value: number, unit: string): void =>
+    print(`${event.padEnd(48)}${value.toFixed(1).padStart(6)} ${unit}`);
+  const fleet = await Fleet.open(lab, { etcdctl: kind.etcdctl, hasTls: isSecure });
+  const backups = join(lab.dir, "backups");
+  fleet.image = { flags: [`--backup-to=${backups}`], env: {} };
+  const founders = await fleet.found(kind);
+  if (isSecure) await fleet.enableAuth(founders[0]);
+
+  await sleep(WARM_UP_MS);
+  const shares = await Promise.all(founders.map(measureCpuShare));
+  printRow("the largest agent at rest", Math.max(...founders.map(readResidentMib)), "MiB");
+  printRow("the busiest agent at rest", 100 * Math.max(...shares), "% of a core");
+
+  const diary = new Diary(lab, fleet, () => undefined);
+  await diary.startWriting(WRITE_PAUSE_MS);
+  const leader = await fleet.leaderAmong(founders);
+  const [victim, survivor] = founders.filter((host) => host !== leader) as [Host, Host];
+  await victim.destroy();
+  const successor = await fleet.boot(kind, `${REPLACE_AFTER_MS}ms`);
+  const bootMs = Date.now();
+  await successor.program.says(/promoted the learner/);
+  printRow("a replacement, beyond --replace-after", (Date.now() - bootMs - REPLACE_AFTER_MS) / 1000, "s");
+  await fleet.settle([leader, survivor, successor]);
+
+  await Promise.all([leader.destroy(), successor.destroy()]);
+  const hosts = [survivor, await fleet.boot(kind, "5m"), await fleet.boot(kind, "5m")];
+  await fleet.awaitAnnouncements(hosts.slice(1));
+  const time = async (command: string, flag: string, generation: number): Promise<void> => {
+    const startMs = Date.now();
+    const { code, output } = await fleet.operate(command, "--yes", flag);
+    strictEqual(code, 0, output);
+    match(output, /Done: .* has 3 of 3 members/);
+    await eventually("all members are healthy", () => fleet.etcdctl(hosts, "endpoint", "health"));
+    const healthyMs = Date.now();
+    const first = await eventually("the new cluster has acknowledged a write", () =>
+      Promise.resolve(diary.writes.find(({ revision }) => revision >= generation * GENERATION_REVISIONS)),
+    );
+    printRow(`${command} --yes, until the first write`, (first.atMs - startMs) / 1000, "s");
+    printRow(`${command} --yes, until three healthy members`, (healthyMs - startMs) / 1000, "s");
+    await fleet.settle(hosts);
+  };
+  await time("recover", `--gone=${leader.name},${successor.name}`, 2);
+  await awaitBackup(backups, 2);
+  await time("restore", "--time=latest", 3);
+}
+
+async function measureCpuShare(host: Host): Promise<number> {
+  const beforeMs = readCpuMs(host);
+  await sleep(REST_MS);
+  return (readCpuMs(host) - beforeMs) / REST_MS;
+}
+
+/** Adds utime, stime, cutime and cstime (proc_pid_stat(5)), so it counts the jobs that have ended, but not the member. */
+function readCpuMs({ program }: Host): number {
+  const afterName = readFileSync(`/proc/${program.pid}/stat`, "utf8").replace(/.*\) /s, "");
+  return afterName
+    .split(" ")
+    .slice(11, 15)
+    .reduce((sum, ticks) => sum + Number(ticks) * TICK_MS, 0);
+}
+
+function readResidentMib({ program }: Host): number {
+  return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${program.pid}/status`, "utf8"))?.[1]) / 1024;
+}
