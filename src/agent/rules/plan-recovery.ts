@@ -233,11 +233,13 @@ function chooseGeneration(
   { clusters, sources }: Facts,
   { report }: RecoveryRequest,
 ): number {
+  // A damaged backup is no source, but its name still proves that clients have seen its revision.
+  const backups = machines.flatMap((machine) => machine.backups?.found ?? []);
   const known = [
     Math.min(report?.generation ?? 1, REPORTED_GENERATION_MAX),
     ...machines.map(({ attemptedGeneration }) => attemptedGeneration),
     ...clusters.map(({ generation }) => generation),
-    ...[...clusters, ...sources].map(({ revision }) => toGeneration(revision)),
+    ...[...clusters, ...sources, ...backups].map(({ revision }) => toGeneration(revision)),
   ];
   return Math.max(...new Set(known)) + 1;
 }

@@ -299,3 +299,9 @@ it.for<[string, boolean, Machines, PlanOptions]>([
 ])("%s first backs up the present state: %s", ([, expected, machines, options]) => {
   expect(plan(machines, options).backsUp).toBe(expected);
 });
+
+it("starts above the revision of a backup that it cannot use because it is damaged", () => {
+  const newest = makeBackup(200, { clusterId: "c2", generation: 2, revision: 2e12 });
+  const backups = { found: [newest, makeBackup(100)], damaged: [newest.name] };
+  expect(plan([makeMachine(1, { backups })])).toMatchObject({ generation: 3, source: { clusterId: "c1" } });
+});
