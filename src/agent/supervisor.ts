@@ -371,8 +371,10 @@ export class Supervisor implements AgentApi {
       if (code !== 0) await local.inspectData(stop);
       if (local.data.state === "damaged") return undefined;
       const decision = await this.#check(true, stop);
-      // Its peers turn a removed member away at every start, and an agent that kept restarting would spoil every plan.
-      if (decision.type === "start" && decision.isUnlisted)
+      const { members, memberId } = local.data;
+      const hasLoggedRemoval = code === 0 && members.length > 0 && !members.some(({ id }) => id === memberId);
+      // A removed member exits after every start, and an agent that kept restarting would spoil every plan.
+      if (decision.type === "start" && (decision.isUnlisted || hasLoggedRemoval))
         return {
           type: "wait",
           reason: "this member seems to have been removed, and its cluster has no quorum",

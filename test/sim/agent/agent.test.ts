@@ -10,6 +10,13 @@ test.for([3, 100])("the simulation of whole machines repeats the run of seed %i 
   expect((await runAgentSeed(seed + 1)).hash).not.toBe(hash);
 });
 
+test.for([["the last machine's own log says that it was removed", 1008095]] as const)(
+  "a cluster heals if %s",
+  async ([, seed]) => {
+    expect((await runAgentSeed(seed)).failure).toBeUndefined();
+  },
+);
+
 test(`${SEEDS} simulated clusters meet their faults without a violation`, { timeout: 300_000 }, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { failure } = await runAgentSeed(seed);

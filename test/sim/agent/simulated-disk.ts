@@ -4,6 +4,7 @@ import type { BuildOptions, Disk } from "#agent/ports/disk.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
 import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Backup, listVisible, storeBackup } from "./backups.ts";
@@ -156,8 +157,11 @@ export class SimulatedDisk implements Disk {
     if ("flushed" in from && from.flushed.write !== from.last.write)
       world.states.add("recovered writes beyond the database");
     const cluster = new Cluster(founded, from.last, revision);
-    const attempt = this.#volume.state.attempts.find(({ clusterId }) => clusterId === cluster.id);
-    cluster.recovery = world.recoveries.get(attempt?.id ?? "");
+    // After a write that has failed, the disk may name another attempt than the one that the agent drives.
+    const founders = new Map(founded.members.map(({ name, peerUrls }) => [name, peerUrls]));
+    cluster.recovery = [...world.recoveries.values()].find(
+      ({ order }) => foundCluster(founders, order.id).id === founded.id,
+    );
     this.#source = { cluster: from.cluster, last: from.last };
     if (cluster.recovery !== undefined) cluster.recovery.source = this.#source;
     this.#write(

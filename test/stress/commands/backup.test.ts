@@ -54,10 +54,15 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
 test.for([
   ["backup --discovery http://127.0.0.1:1/a saved.db", "--discovery needs --from"],
   ["backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
-  ["node --backup-to backups", "--backup-to needs a join URL"],
   ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
 ] as const)("quorate %s is bad usage", async ([words, message]) => {
   const { code, stderr } = await quorate(words.split(" "));
   expect(stderr).toContain(message);
   expect(code).toBe(2);
+});
+
+test("a node with --backup-to says to run under the agent", async () => {
+  const { code, stderr } = await quorate(["node", "--backup-to", "backups"]);
+  expect(stderr).toContain("--backup-to is a setting of `quorate join`");
+  expect(code).toBe(1);
 });
