@@ -67,7 +67,11 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--advertise-client-urls=${served}`,
     ];
     const discovery = `--discovery=${/^https\S+$/m.exec(created.output)?.[0]}`;
-    const node = lab.start(kind, QUORATE, ["node", `--name=${kind}`, discovery, ...urls, ...files]);
+    const command =
+      kind === "signed"
+        ? ["join", discovery, ...files, `--agent-port=${await freePort()}`, "--", "quorate", "node"]
+        : ["node", discovery, ...files];
+    const node = lab.start(kind, QUORATE, [...command, `--name=${kind}`, ...urls]);
     const [line] = await node.says(/ready to serve client requests|unknown authority/);
     expect(line).toContain("ready");
     await node.stop("SIGKILL");
