@@ -11,10 +11,11 @@ import { licensesOf } from "./license-of.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
+const MAIN = "src/main.ts";
 const API = "src/index.ts";
 
 /** The servers get a bundle each. Sharing code with other commands would split them into dozens of files, which load slowly. */
-const SERVERS = ["src/cli/commands/join.ts", "src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
+const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
@@ -46,7 +47,8 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
     input,
     platform: "node",
     external: [...NATIVE_PACKAGES, ...Object.keys(paths)],
-    resolve: { alias: UNUSED_MODULES },
+    // Only a library's ES modules let the bundler leave out the parts that we never use.
+    resolve: { alias: UNUSED_MODULES, mainFields: ["module", "main"] },
     makeAbsoluteExternalsRelative: false,
     output: {
       // The output is flat, because a thread's file must be next to the file that starts it.
@@ -73,8 +75,6 @@ const api: BuildOptions = {
 /** One file, because the library imports its credential providers on demand, and an upgrade may have removed them by then. */
 const s3: BuildOptions = {
   ...bundle(S3),
-  // Only the library's ES modules let the bundler leave out the commands that we never send.
-  resolve: { mainFields: ["module", "main"] },
   output: { ...bundle(S3).output, codeSplitting: false, minify: true },
 };
 
@@ -91,10 +91,10 @@ const declarations: BuildOptions = {
 
 rmSync(OUTPUT, { recursive: true, force: true });
 const bundles = await build([
-  bundle("src/main.ts", [ERRORS, S3, ...SERVERS]),
-  ...SERVERS.map((server) => bundle(server, [ERRORS, S3, ...SERVERS.filter((other) => other !== server)])),
+  // The agent and its jobs share most of their code with the commands, and copies of it would add megabytes to the packages.
+  { ...bundle(MAIN, [ERRORS, S3, ...SERVERS]), input: [MAIN, JOB] },
+  ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
   ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
-  bundle(JOB, [ERRORS, S3]),
   s3,
   api,
 ]);
