@@ -109,7 +109,7 @@ export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
   };
 }
 
-/** Whoever can open the local socket can also change the member's data. */
+/** Needs no signature, because a user who can open the local socket can also change the member's data. */
 export function trustLocalCallers(token: string): MiddlewareHandler<Env> {
   return (c, next) => {
     c.set("caller", {

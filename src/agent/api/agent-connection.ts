@@ -108,7 +108,7 @@ export class AgentConnection {
   }
 
   async #exchange({ path, body }: AgentRequest): Promise<AgentResponse> {
-    // Node's HTTP client would wait for ever for the events of a socket that has already closed.
+    // Node's HTTP client would wait forever for the events of a socket that has already closed.
     if (!this.socket.writable) throw Object.assign(new Error("the connection has closed"), { code: "EPIPE" });
     const signer = this.#signer;
     const head = { method: body === undefined ? "GET" : "POST", path };

@@ -1,4 +1,4 @@
-/** What an agent notes about its port, for its next start and for the commands that run on its machine. */
+/** An agent's record of its port, for its next start and for the commands that run on its machine. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";

@@ -1,4 +1,4 @@
-/** What an agent and the child process of one job tell each other. */
+/** The messages between an agent and a job's child process. */
 import { inspect } from "node:util";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, isExpected, type Problem, RefusedError, toProblem } from "#lib/errors.ts";

@@ -171,7 +171,7 @@ export class EtcdCommand {
   /** A setting also removes its flag, because etcd refuses to start with both a flag and its variable. */
   #edit(keeps: (name: string) => boolean, settings: Readonly<Record<string, string>>): Launch {
     const kept = this.#arguments.filter(({ name }) => keeps(name) && !Object.hasOwn(settings, name));
-    const variables = Object.entries(this.#environment).filter(([variable]) => keeps(flagOf(variable)));
+    const variables = Object.entries(this.#environment).filter(([variable]) => keeps(toFlagName(variable)));
     const added = Object.entries(settings).map(
       ([name, value]) => [variableName(name, ETCD_PREFIX), value] as const,
     );
@@ -205,7 +205,7 @@ function withoutAgentVariables({ argv, environment }: Launch): Launch {
 }
 
 /** Maps `ETCD_DATA_DIR` to `data-dir`, and other programs' variables to an empty name. */
-function flagOf(variable: string): string {
+function toFlagName(variable: string): string {
   return variable.startsWith(ETCD_PREFIX)
     ? variable.slice(ETCD_PREFIX.length).toLowerCase().replaceAll("_", "-")
     : "";

@@ -1,4 +1,4 @@
-/** Gets this machine added to a running cluster, in a vacancy or in the place of a dead member. */
+/** Gets this machine added to a running cluster, to fill a vacancy or to replace a dead member. */
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { Clock, Machine } from "../ports/machine.ts";
 import type { MemberNetwork, OpenCluster } from "../ports/network.ts";

@@ -17,7 +17,7 @@ import type {
 /** Further addresses are not asked, so that no answer can make the search endless. */
 const TARGETS_MAX = 1024;
 
-/** What the discovery service knows. It is only a list of whom to ask. */
+/** The machines that the discovery service lists. They only tell the command where to ask. */
 export interface Hints {
   readonly contacts: readonly Contact[];
   readonly report?: Report | undefined;

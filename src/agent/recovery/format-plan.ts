@@ -1,4 +1,4 @@
-/** What a tired operator reads before an irreversible step: a short table, and three sentences. Pure. */
+/** Formats the plan that the operator reads before an irreversible step: a short table, and three sentences. Pure. */
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
@@ -102,7 +102,7 @@ function describeData(
   ];
 }
 
-/** What the operator should know although it does not change the plan. */
+/** Lists the facts that the operator should know although they do not change the plan. */
 export function listWarnings(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,

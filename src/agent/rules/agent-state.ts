@@ -1,4 +1,4 @@
-/** What an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
+/** The state that an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./attempt.ts";
 import type { Contact } from "./contact.ts";
@@ -36,7 +36,7 @@ export interface RememberedMember extends ClusterMembers {
   readonly removal?: "removed" | "left" | undefined;
 }
 
-/** What two agents tell each other, in a request and in its response. */
+/** The message that two agents exchange, in a request and in its response. */
 export interface Greeting {
   readonly from: Contact;
   /** The sender's cluster, if its member has a leader. */

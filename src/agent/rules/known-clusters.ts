@@ -27,7 +27,7 @@ export interface KnownCluster extends ReplacedCluster {
   readonly decisive: readonly SilentMember[];
 }
 
-/** What the answers say about one cluster, apart from its sources. */
+/** The facts about one cluster, apart from its sources. */
 interface Traces {
   readonly disks: readonly DataStatus[];
   /** The records of the recovery that made it. */

@@ -1,4 +1,4 @@
-/** What an agent says about its machine. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
+/** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
@@ -27,7 +27,7 @@ export interface MachineStatus extends Contact {
   readonly size?: number | undefined;
 
   readonly lineage?: Lineage | undefined;
-  /** The highest generation that any attempt on this machine has had, or 0. */
+  /** The highest generation for which this machine has been frozen, or 0. */
   readonly attemptedGeneration: number;
   readonly attempts: readonly OpenAttempt[];
   readonly aborted: readonly AbortedAttempt[];
@@ -47,7 +47,7 @@ export interface MachineStatus extends Contact {
 export interface Activity {
   /** `failed` means that a recovered cluster's first member does not start. The agent keeps trying. */
   readonly type: "starting" | "running" | "waiting" | "frozen" | "failed";
-  /** What the machine waits for. For `failed`, the last lines of the member's log. */
+  /** The reason for waiting. For `failed`, the last lines of the member's log. */
   readonly reason?: string | undefined;
 }
 
@@ -57,7 +57,7 @@ export interface MachineFault extends Problem {
   readonly code?: ErrorCode | undefined;
 }
 
-/** What the files of a data directory say. */
+/** A summary of a data directory's files. */
 export interface StoredData {
   /** Why the data cannot be used, if it is damaged. */
   readonly damage?: string | undefined;
@@ -94,7 +94,7 @@ export interface DataStatus extends StoredData {
   readonly hasLostWrites: boolean;
 }
 
-/** What the agent reads from its own member. The optional fields are absent if the member does not reveal them. */
+/** The status that the agent reads from its own member. The optional fields are absent if the member does not reveal them. */
 export interface MemberStatus {
   /** `starting` means that it serves no clients yet. etcd stays like that if it is restarted without a quorum. */
   readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";

@@ -1,4 +1,4 @@
-/** What an operator asks of `quorate recover` or `quorate restore`, and what the chosen machine is then told. Pure. */
+/** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
 import type { Contact } from "./contact.ts";
 import type { ClusterMembers } from "./machine-status.ts";
 

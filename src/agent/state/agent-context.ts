@@ -1,4 +1,4 @@
-/** What the supervisor shares with the work that runs beside its member. */
+/** The state that the supervisor shares with the work that runs beside its member. */
 import type { Machine } from "../ports/machine.ts";
 import type { AskAgent } from "../ports/network.ts";
 import type { Lineage } from "../rules/lineage.ts";

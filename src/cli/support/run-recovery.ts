@@ -1,4 +1,4 @@
-/** What `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
+/** The parts that `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { type Hints, readHints } from "#agent/recovery/find-machines.ts";

@@ -21,7 +21,7 @@ const DEFAULT_BYTES_MAX = 4096 * MIB;
 const ASSUMED_CAPACITY = 2048 * MIB;
 /** The parts of the capacity at which new data stops, and then prepaid changes. The rest is for deletions. */
 const [NEW_DATA_UNTIL, PREPAID_UNTIL] = [0.6, 0.85];
-/** Nobody can prepay a write that is repeated for ever, so its history is free, but only up to this part of the capacity. */
+/** Nobody can prepay a write that is repeated forever, so its history is free, but only up to this part of the capacity. */
 const SPARE_ROOM_UNTIL = 0.4;
 /** A larger token always pays for its history. */
 const SPARE_VERSION_BYTES_MAX = 64 * 1024;

@@ -18,7 +18,7 @@ export interface TokenSummary
   readonly reported_at?: string | undefined;
   /** Why the cluster does not form or is not healthy, as far as the service knows. */
   readonly problem?: string | undefined;
-  /** What to do about the problem, if the service knows. */
+  /** The remedy for the problem, if the service knows one. */
   readonly advice?: string | undefined;
 }
 

@@ -181,7 +181,7 @@ export function makeState(more: Partial<AgentState> = {}): AgentState {
   return { attemptedGeneration: 0, attempts: [], aborted: [], ...more };
 }
 
-/** What the ports of silent machines do, by the machine's number. */
+/** The behaviour of silent machines' ports, by the machine's number. */
 export type Silence = Readonly<Record<number, { agent?: ConnectionFailure; peer?: PeerAnswer }>>;
 
 /** The other machines from 1 to 5 refuse connections, unless `silence` says otherwise. */

@@ -84,7 +84,7 @@ export class Service {
     return isSignedCluster(this.state) ? reportOf(this.state) : undefined;
   }
 
-  /** What the token's page says. */
+  /** The health that the token's page shows. */
   get verdict(): HealthVerdict | undefined {
     return isSignedCluster(this.state) ? healthOf(this.state, this.#world.date) : undefined;
   }

@@ -1,4 +1,4 @@
-/** Puts a recovered cluster's data in the place of the member's. */
+/** Replaces the member's data with the recovered cluster's data. */
 import { existsSync } from "node:fs";
 import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";

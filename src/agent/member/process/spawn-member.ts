@@ -8,13 +8,14 @@ import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import type { Launch } from "../etcd-command.ts";
 
 const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.js" : "src/main.ts");
-/** What `bin/quorate` runs for a node. */
+/** The command that `bin/quorate` runs for a node. */
 const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
 
 /** @throws EnvironmentError program_missing */
 export async function spawnMember({ argv, environment }: Launch, stdio: StdioOptions): Promise<ChildProcess> {
   const [name = "", ...args] = argv;
-  const [program = "", ...words] = [...findSetpriv(), ...resolveProgram(name), ...args];
+  const commandLine = [...findSetpriv(), ...resolveProgram(name), ...args];
+  const [program = "", ...words] = commandLine;
   try {
     const child = spawn(program, words, { env: environment, stdio });
     await once(child, "spawn");
