@@ -6,7 +6,7 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { type Member, startLoner } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 const NEEDED = both(quorateNode, findProgram("prlimit"));
@@ -21,6 +21,13 @@ async function holdConnections(lab: Lab, port: number, count: number): Promise<v
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
 }
 
+/** The log does not show whether a silent node is blocked, spins, or has dropped its connections. */
+async function describeState(lab: Lab, { program, peerPort }: Member): Promise<string> {
+  const threads = await lab.run("ps", ["-Lo", "stat,wchan:32,time,comm", "-p", `${program.pid}`]);
+  const backlog = await lab.run("ss", ["-ltn", `sport = :${peerPort}`]);
+  return `the peer port has reported no rejection\n${threads.output}${backlog.output}`;
+}
+
 test("idle connections to two ports leave a reserve of descriptors", async (context) => {
   const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
   const limited = { ...quorate, etcd: prlimit, command: ["--nofile=400", quorate.etcd, "node"] };
@@ -29,7 +36,9 @@ test("idle connections to two ports leave a reserve of descriptors", async (cont
   await member.program.says(/too many open connections/);
   const mark = member.program.mark();
   await holdConnections(lab, member.peerPort, 300);
-  await member.program.says(/too many open connections/, mark);
+  await member.program.says(/too many open connections/, mark).catch(async (cause: unknown) => {
+    throw new Error(await describeState(lab, member), { cause });
+  });
   expect(readdirSync(`/proc/${member.program.pid}/fd`).length).toBeLessThan(360);
 });
 

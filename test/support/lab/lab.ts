@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
 import type { Found } from "./binaries.ts";
-import { type Exit, PATIENCE_MS, Program } from "./program.ts";
+import { type Exit, LONG_PATIENCE_MS, PATIENCE_MS, Program } from "./program.ts";
 
 /** The limit on a program's name within the name of its output file. A name can be a whole command line. */
 const FILE_NAME_LENGTH = 80;
@@ -105,6 +105,7 @@ export function openLab<T>(context: TestContext, needed: Found<T>): readonly [la
   if (needed.type === "missing") return context.skip(needed.reason);
   const lab = new Lab();
   context.onTestFailed(() => console.error(lab.tails()));
-  context.onTestFinished(() => lab.close());
+  // On a busy disk, deleting a clone with its node_modules can take longer than the usual limit for a hook.
+  context.onTestFinished(() => lab.close(), LONG_PATIENCE_MS);
   return [lab, needed.value];
 }
