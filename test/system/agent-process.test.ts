@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/process-identity.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "../support/lab/binaries.ts";
@@ -92,7 +93,7 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   const node = await wrap(lab, plain, ["quorate", "node"]);
   const calls = join(lab.dir, "calls");
   const PATH = shadowProgram(lab, "systemd-notify", `echo "$*" >> ${calls}`);
-  const env = { PATH, NOTIFY_SOCKET: "/run/notify", WATCHDOG_USEC: "600000" };
+  const env = { PATH, NOTIFY_SOCKET: "/run/notify", WATCHDOG_USEC: "600000", QUORATE_WATCHDOG: "0s" };
   const member = await startMember(lab, node, { name: "a", flags: [], env });
   const { program } = member;
   const child = await findChild(lab, member);
@@ -110,3 +111,38 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   const states = new Set(readFileSync(calls, "utf8").trim().split("\n"));
   expect(states).toEqual(new Set([`--pid=${program.pid} WATCHDOG=1`, `--pid=${program.pid} READY=1`]));
 });
+
+test.for([
+  { kind: "etcd", env: { QUORATE_WATCHDOG: "3s" } },
+  { kind: "node", env: { WATCHDOG_USEC: "3000000" } },
+])(
+  "the watchdog spares a member without a quorum and a suspended machine, and kills a hung $kind",
+  async ({ kind, env }, context) => {
+    const [lab, plain] = openLab(context, etcd35);
+    const etcd = await wrap(lab, plain, kind === "etcd" ? [plain.etcd] : ["quorate", "node"]);
+    const member = await startMember(lab, etcd, { name: "a", flags: [], env });
+    const { program } = member;
+    const child = await findChild(lab, member);
+    // A second voter that never starts takes the quorum away.
+    await lab.ok(plain.etcdctl, [
+      `--endpoints=${member.clientUrl}`,
+      "member",
+      "add",
+      "b",
+      "--peer-urls=http://127.0.0.1:1",
+    ]);
+    await program.says(/stepped down to follower/);
+
+    process.kill(child, "SIGSTOP");
+    program.kill("SIGSTOP");
+    await sleep(4000);
+    program.kill("SIGCONT");
+    process.kill(child, "SIGCONT");
+    await sleep(4000);
+    expect(identifyProcess(child)).toBeDefined();
+
+    process.kill(child, "SIGSTOP");
+    expect(await program.ends()).toEqual({ code: 137, signal: null });
+    expect(program.output).toContain("the member has stopped answering its agent");
+  },
+);

@@ -34,6 +34,7 @@ patches:
                 args:
                   - join
                   - --discovery-fallback=wait
+                  - --watchdog=30s
                   - --
                   - quorate
                   - node
@@ -48,7 +49,7 @@ patches:
                 ports:
                   - { name: agent, containerPort: 2384 }
                 # The member does not run while its pod waits for a place or takes part in a recovery, and a restart
-                # would interrupt both. So only the readiness probe asks the member.
+                # would interrupt both. So only the readiness probe asks the member, and --watchdog ends a member that hangs.
                 startupProbe:
                   httpGet: null
                   tcpSocket: { port: agent }

@@ -45,6 +45,12 @@ export const JOIN_FLAGS = {
       1,
       65_535,
     ),
+    watchdog: duration(
+      "kill a member that hangs for this long, and exit; 0s is off; if unset, systemd's WatchdogSec= applies",
+      "0s",
+      0,
+      WEEK_MS,
+    ),
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
   },

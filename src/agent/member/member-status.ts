@@ -14,7 +14,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
 import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { parseMemberMetrics } from "../rules/peer-traffic.ts";
-import type { AgentSettings } from "./agent-settings.ts";
+import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
 import { findFirstExpiry, findInvalidCertificate } from "./own-certificates.ts";
 import { OwnPort, type PortAnswer, type PortFailure } from "./own-port.ts";
 import { toReportedMember } from "./read-cluster.ts";
@@ -98,16 +98,20 @@ function openPorts({ member, credentials }: AgentSettings): Pick<OwnMember, "cli
   const { listenMetricsUrls, listenClientHttpUrls, listenClientUrls } = member;
   // With --listen-client-http-urls, the client URLs serve only gRPC.
   const httpUrls = listenClientHttpUrls.length > 0 ? listenClientHttpUrls : listenClientUrls;
-  const peerPair = toKeyPair(member.peerTls);
   const clientPairs = [
     { certFile: credentials.cert, keyFile: credentials.key },
     toKeyPair(member.clientTls),
-    peerPair,
+    toKeyPair(member.peerTls),
   ];
   return {
     client: new OwnPort([...listenMetricsUrls, ...httpUrls], member.advertiseClientUrls, clientPairs),
-    peer: new OwnPort(member.listenPeerUrls, member.advertisePeerUrls, [peerPair]),
+    peer: openPeerPort(member),
   };
+}
+
+/** The agent presents the member's own peer certificate there. */
+export function openPeerPort({ listenPeerUrls, advertisePeerUrls, peerTls }: MemberSettings): OwnPort {
+  return new OwnPort(listenPeerUrls, advertisePeerUrls, [toKeyPair(peerTls)]);
 }
 
 function toKeyPair(flags: TlsFlags): KeyPairFiles {

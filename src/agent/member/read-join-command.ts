@@ -20,6 +20,8 @@ export interface JoinCommand {
   readonly config: NodeConfig;
   /** Whether the machine becomes a proxy if the cluster is full. */
   readonly fallsBackToProxy: boolean;
+  /** A member that hangs for this long is killed. 0 means never. */
+  readonly watchdogMs: number;
 }
 
 /** Neither reads nor checks the secret, because a member with data starts even if that is wrong. @throws UsageError */
@@ -65,7 +67,7 @@ export function readJoinCommand(
   if (url === "" && config.discoverySrv === "" && config.discoveryV3 === undefined)
     throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
   const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
-  return { etcd, settings, hasJoinUrl, config, fallsBackToProxy };
+  return { etcd, settings, hasJoinUrl, config, fallsBackToProxy, watchdogMs: values.watchdog };
 }
 
 /** Drops the other flags, among which is the join URL. */

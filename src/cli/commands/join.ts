@@ -16,7 +16,7 @@ import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, stopSignal } from "../support/stop-signal.ts";
-import { SystemdNotifier } from "../support/systemd-notify.ts";
+import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
 
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
 
@@ -57,7 +57,8 @@ export const join: Command = defineCommand({
     if (argv.length === 0)
       throw new UsageError("the command is missing: end with `-- etcd` and etcd's flags");
     const etcd = new EtcdCommand({ argv, environment: process.env }, values.discovery);
-    const command = readJoinCommand({ values, given }, etcd, process.env);
+    const watchdog = given.has("watchdog") ? values.watchdog : (readWatchdogMs(process.env) ?? 0);
+    const command = readJoinCommand({ values: { ...values, watchdog }, given }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
     const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent");

@@ -41,7 +41,7 @@ export class SystemdNotifier {
 
   /** Starts the pings without reporting readiness. Does nothing unless the unit has `WatchdogSec=`. */
   startWatchdog(): void {
-    const watchdogMs = watchdogMsOf(this.#environment);
+    const watchdogMs = readWatchdogMs(this.#environment);
     if (watchdogMs !== undefined) void this.#ping(watchdogMs / PINGS_PER_WATCHDOG);
   }
 
@@ -72,7 +72,10 @@ export class SystemdNotifier {
 }
 
 /** Returns the watchdog period, or undefined if the watchdog is off. Source: sd_watchdog_enabled(3). */
-function watchdogMsOf({ WATCHDOG_USEC: micros, WATCHDOG_PID: pid }: Environment): number | undefined {
+export function readWatchdogMs({
+  WATCHDOG_USEC: micros,
+  WATCHDOG_PID: pid,
+}: Environment): number | undefined {
   if (micros === undefined || !/^[1-9]\d*$/.test(micros)) return undefined;
   // The PID is our parent's if the launcher could not replace itself with this process.
   const isOurs = pid === undefined || [process.pid, process.ppid].includes(Number(pid));

@@ -21,6 +21,7 @@ export const AGENT_VARIABLES: ReadonlySet<string> = new Set(
     "discovery-cert",
     "discovery-key",
     "dry-run",
+    "watchdog",
   ].map((name) => variableName(name, QUORATE_PREFIX)),
 );
 

@@ -1,6 +1,7 @@
 /** A running member, as its parent sees it. */
 
 import type { ChildProcess } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
@@ -68,10 +69,21 @@ export class ChildMember implements MemberProcess {
 
   async kill(): Promise<void> {
     await Promise.race([this.shutDown(), sleep(GRACE_MS)]);
-    this.#child.kill("SIGKILL");
-    for (const each of this.#descendants) signalProcess(each, "SIGKILL");
+    this.killAtOnce();
     await this.exited;
     await waitUntilUnused(this.#settings.member);
+  }
+
+  /** Returns how much the member has written to disks so far, or 0 if the system does not say. */
+  countDiskBytes(): number {
+    return [this.#child, ...this.#descendants].reduce((sum, { pid }) => sum + readWrittenBytes(pid), 0);
+  }
+
+  /** Sends no SIGTERM first, so the exit counts as a failure. */
+  killAtOnce(): void {
+    this.#findDescendants();
+    this.#child.kill("SIGKILL");
+    for (const each of this.#descendants) signalProcess(each, "SIGKILL");
   }
 
   #findDescendants(): void {
@@ -81,6 +93,14 @@ export class ChildMember implements MemberProcess {
     if (found.every((each) => this.#descendants.some((known) => known.pid === each.pid))) return;
     this.#descendants = found;
     this.#onDescendants();
+  }
+}
+
+function readWrittenBytes(pid: number | undefined): number {
+  try {
+    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1] ?? 0);
+  } catch {
+    return 0;
   }
 }
 

@@ -7,8 +7,10 @@ import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { agentFolder } from "../agent-folder.ts";
 import type { Launch } from "../etcd-command.ts";
+import { openPeerPort } from "../member-status.ts";
 import type { JoinCommand } from "../read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
+import { detectHang } from "./detect-hang.ts";
 import { recordMember } from "./orphan.ts";
 import { spawnMember } from "./spawn-member.ts";
 import { tryEtcd } from "./try-etcd.ts";
@@ -64,7 +66,24 @@ export class ChildProgram implements MemberProgram {
     const pid = must(child.pid, () => "a spawned process has no ID");
     const record = (): void => recordMember(folder, pid, this.#logger);
     record();
-    return new ChildMember(child, settings, record);
+    const member = new ChildMember(child, settings, record);
+    if (this.#command.watchdogMs > 0) void this.#killIfHung(member);
+    return member;
+  }
+
+  /** systemd and Kubernetes only see the agent. It exits with its member, and they then restart both. */
+  async #killIfHung(member: ChildMember): Promise<void> {
+    const { settings, watchdogMs } = this.#command;
+    const exited = new AbortController();
+    const abort = (): void => exited.abort();
+    void member.exited.then(abort, abort);
+    const port = openPeerPort(settings.member);
+    const isHung = await detectHang(port, () => member.countDiskBytes(), watchdogMs, exited.signal);
+    if (!isHung) return;
+    this.#logger.error("the member has stopped answering its agent; killing it", {
+      watchdog: `${watchdogMs / 1000}s`,
+    });
+    member.killAtOnce();
   }
 
   /** @returns false if no member runs. */
