@@ -30,8 +30,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
   const full = self.isSpare ? "wait" : "full";
   const twin = own.find(isAlive);
-  if (twin !== undefined)
-    return { type: full, reason: `${describeMember(twin, seen)}; it has this machine's name or peer URL` };
+  if (twin !== undefined) return { type: full, reason: describeTwin(twin, self, seen) };
 
   const voters = votersOf(seen);
   const size = Math.max(self.size, seen.record?.voters ?? 0);
@@ -50,6 +49,13 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   const mayAdd = hasVacancy && !isAddRefused && seen.hasLearners;
   if (missing !== undefined && !mayAdd) return removeIfDead(missing, self, seen);
   return { type: "add", reason: `the cluster has ${count}` };
+}
+
+/** etcd publishes its name at each start, so a copy of a disk that has run leaves its name on the original. */
+function describeTwin(twin: Member, self: Newcomer, seen: Observation): string {
+  const member = describeMember(twin, seen);
+  if (sharesUrl(twin, self)) return `${member}; it has this machine's peer URL`;
+  return `${member}; it has this machine's name, so choose another --name, or restart the member at ${twin.peerUrls.join(",")} if a copy of its disk has run here`;
 }
 
 /** Any machine promotes a learner that the record names, in case the learner's own machine fails to. */

@@ -64,8 +64,7 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
     data !== undefined &&
     (data.clusterId === undefined || isReplaced(lineage, data.clusterId))
   ) {
-    if (data.state === "left")
-      return { type: "exit", code: "member_removed", ...describeLeft(data.memberId) };
+    if (data.state === "left") return stayOut(data, peers);
     return { type: "join", target: followLineage(lineage, report) };
   }
 
@@ -92,6 +91,19 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
   return {
     type: "wait",
     reason: "this member was removed, and its cluster has no quorum or does not answer",
+  };
+}
+
+/** A machine that has left exits only once the recovered cluster has a quorum, because its data may be the last that exists. */
+function stayOut({ memberId, damage }: DataStatus, peers: PeersVerdict | undefined): Step {
+  if (peers === undefined) return { type: "check" };
+  // Without a quorum, the check tells damaged data to wait and all other data to start.
+  const hasQuorum =
+    peers.type === "reject" || peers.type === "rejoin" || (peers.type === "wait" && damage === undefined);
+  if (hasQuorum) return { type: "exit", code: "member_removed", ...describeLeft(memberId) };
+  return {
+    type: "wait",
+    reason: "this member was removed, and the recovered cluster has no quorum or does not answer",
   };
 }
 

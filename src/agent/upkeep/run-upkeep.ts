@@ -13,6 +13,7 @@ import { BackupResults } from "../backup/backup-results.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { ClusterLocation } from "../ports/network.ts";
+import { hasMoved } from "../rules/decide-restart.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { closing } from "../support/closing.ts";
@@ -44,7 +45,7 @@ export interface UpkeepPorts {
   random(): number;
 }
 
-interface StartedMember {
+interface ListedMember {
   readonly identity: MemberIdentity;
   readonly location: ClusterLocation;
   readonly own: Member;
@@ -62,6 +63,7 @@ class UpkeepRun {
   readonly #clock: Clock;
   readonly #backups = new BackupResults();
   #healingFault: Problem | undefined;
+  #urlUpdate: Promise<void> | undefined;
 
   constructor(context: AgentContext, ports: UpkeepPorts, signal: AbortSignal) {
     this.#context = context;
@@ -76,7 +78,7 @@ class UpkeepRun {
     const stopped = new Promise((resolve) => this.#signal.addEventListener("abort", resolve, { once: true }));
     await this.#retry("check whether this member votes", async () => {
       const started = await this.#awaitStart();
-      const { identity, location, own } = started;
+      const { identity, location } = started;
       // A request to the service outlives the signal, and a slow service must not delay the member's stop.
       void this.#retry(
         "report the members to the discovery service",
@@ -84,7 +86,7 @@ class UpkeepRun {
         this.#onReportFault,
       );
       await Promise.all([
-        this.#retry("update this member's peer URLs", () => ports.updatePeerUrls(location, own)),
+        this.#updatePeerUrls(started),
         this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
         this.#retry("promote this member", () => this.#promote(started)),
         this.#retry("take backups", () => ports.backUp(identity, this.#backups)),
@@ -120,23 +122,38 @@ class UpkeepRun {
     }
   }
 
+  /** Only the first call starts the update. */
+  #updatePeerUrls({ location, own }: ListedMember): Promise<void> {
+    this.#urlUpdate ??= this.#retry("update this member's peer URLs", () =>
+      this.#ports.updatePeerUrls(location, own),
+    );
+    return this.#urlUpdate;
+  }
+
   /** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
-  async #awaitStart(): Promise<StartedMember> {
+  async #awaitStart(): Promise<ListedMember> {
     const { now, sleep } = this.#clock;
     const wait = waitLog(this.#context.machine.logger, now, "waiting for this member to start");
     const quietUntilMs = now() + START.quietMs;
     for (;;) {
-      const { started, fault } = await this.#readOwnMember();
+      const { listed, hasStarted, fault } = await this.#readOwnMember();
       this.#signal.throwIfAborted();
       const isQuiet = now() < quietUntilMs;
       if (!isQuiet) this.#onReportFault(fault);
-      if (started !== undefined) return started;
+      if (listed !== undefined && hasStarted) return listed;
+      // A member that has moved before its first quorum may never hear from the leader until its URLs are updated.
+      if (listed !== undefined && hasMoved(listed.own, this.#context.machine.contact))
+        void this.#updatePeerUrls(listed);
       if (!isQuiet) wait(fault === undefined ? "it has not reached a quorum yet" : formatProblem(fault));
       await sleep(isQuiet ? START.pollMs : POLL_MS);
     }
   }
 
-  async #readOwnMember(): Promise<{ started?: StartedMember; fault?: Problem | undefined }> {
+  async #readOwnMember(): Promise<{
+    listed?: ListedMember;
+    hasStarted?: boolean;
+    fault?: Problem | undefined;
+  }> {
     const { machine, askAgent } = this.#context;
     const stored = machine.disk.readIdentity();
     if (stored === undefined) return {};
@@ -145,13 +162,15 @@ class UpkeepRun {
     const { role = "starting", cluster, fault } = status?.member ?? {};
     if (cluster === undefined) return { fault: fault ?? (role === "starting" ? undefined : NO_MEMBER_LIST) };
     const own = cluster.members.find(({ id }) => id === stored.memberId);
+    if (own === undefined) return { fault };
     // A member publishes its client URLs when it first runs. Unix sockets are not listed, so a leader also counts.
-    if (own === undefined || own.name === "" || (own.clientUrls.length === 0 && !hasLeader(status?.member)))
-      return { fault };
+    const hasStarted = own.name !== "" && (own.clientUrls.length > 0 || hasLeader(status?.member));
     const others = cluster.members.filter((member) => member !== own);
     const peerUrls = [machine.contact, ...others].flatMap((each) => each.peerUrls);
     return {
-      started: {
+      hasStarted,
+      fault: hasStarted ? undefined : fault,
+      listed: {
         identity,
         location: { id: identity.clusterId, peerUrls },
         own: { ...own, id: identity.memberId },
@@ -160,7 +179,7 @@ class UpkeepRun {
   }
 
   /** A voting member only closes the record that a crash after its promotion left behind, which is not worth a log line. */
-  async #promote({ location, own }: StartedMember): Promise<void> {
+  async #promote({ location, own }: ListedMember): Promise<void> {
     const { machine, askAgent } = this.#context;
     const clock = this.#clock;
     const cluster = machine.openMembers(askAgent, this.#signal).openCluster(location);

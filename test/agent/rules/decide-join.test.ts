@@ -57,6 +57,7 @@ test.for<[string, Partial<Newcomer>, Liveness[], string]>([
   ["reports a full cluster when no member is dead", {}, [ALIVE], "full"],
   ["waits when a member has not been silent long enough", {}, [silent(AFTER_MS - 1)], "wait"],
   ["waits when a member's liveness is unknown", {}, [UNKNOWN], "wait"],
+  ["removes a dead member although another's liveness is unknown", {}, [UNKNOWN, DEAD, ALIVE], "remove m1"],
   ["removes the member that has been silent longest", {}, [DEAD, silent(9000), ALIVE], "remove m1"],
   [
     "prefers to remove a dead member with its own name",
@@ -236,6 +237,10 @@ test("an error that is no alarm blocks nothing", () => {
   expect(alarmAdvice(["etcdserver: no leader"])).toBeUndefined();
 });
 
+test("an alarm of another kind is not mistaken for a full database", () => {
+  expect(alarmAdvice(["memberID:7 alarm:NONE "])).toBeUndefined();
+});
+
 test("a spare waits while the cluster is full", () => {
   expect(outcome(newcomer({ isSpare: true }), observation([ALIVE, ALIVE, ALIVE]))).toBe("wait");
 });
@@ -276,7 +281,12 @@ test("all machines remove the lowest ID among members that are equally dead", ()
 });
 
 test("a newcomer says why a member's liveness keeps it out", () => {
-  expect(decideJoin(newcomer({ name: "m0" }), observation([ALIVE]), false).reason).toBe(
-    "member m0 (0) answers; it has this machine's name or peer URL",
+  expect(decideJoin(newcomer({ name: "m0" }), observation([ALIVE]), false).reason).toMatch(
+    /^member m0 \(0\) answers; it has this machine's name, so choose another --name, or restart the member at url0 /,
+  );
+  const seen = observation([ALIVE]);
+  const peerUrls = seen.members.flatMap((each) => each.peerUrls);
+  expect(decideJoin(newcomer({ peerUrls }), seen, false).reason).toBe(
+    "member m0 (0) answers; it has this machine's peer URL",
   );
 });

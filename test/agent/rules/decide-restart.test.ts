@@ -135,7 +135,7 @@ test.for([
 
 test("a member does not update its URLs if it is a learner, is not listed, or has only reordered them", () => {
   const moved = member(3, "http://new:2380");
-  expect(decideMove(moved, [{ ...member(3), isLearner: true }]).type).toBe("stay");
+  expect(decideMove(moved, [{ ...member(3), isLearner: true }]).type).toBe("wait");
   expect(decideMove(moved, [member(1)]).type).toBe("stay");
   expect(
     decideMove({ ...moved, peerUrls: ["b", "c", "a"] }, [{ ...moved, peerUrls: ["c", "a", "b"] }]).type,

@@ -62,7 +62,7 @@ const TABLE = `
   fenced    c1          join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
   fenced    c1-removed  join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
   fenced    nameless    join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
-  fenced    c1-left     exit       exit       exit       exit       exit       exit     exit     exit
+  fenced    c1-left     check      wait       exit       exit       exit       wait     wait     wait
   fenced    c2          check      run        wait       join-c2    exit       check    check    check
   founding  c2          run        run        run        run        run        run      run      run
   founding  c2-damaged  check      wait       wait       join-c2    exit       check    check    check
@@ -142,8 +142,10 @@ it("a machine does not join before it knows which cluster to join", () => {
 it("an agent that exits or waits gives the reason", () => {
   expect(choose("plain", "c1", { peers: PEERS.reject })).toEqual({ ...PEERS.reject, type: "exit" });
   expect(choose("plain", "c1", { peers: PEERS.wait })).toEqual(PEERS.wait);
-  expect(choose("plain", "c1-left", { peers: PEERS.rejoin })).toEqual(choose("fenced", "c1-left"));
-  expect(choose("fenced", "c1-left")).toEqual({
+  expect(choose("plain", "c1-left", { peers: PEERS.rejoin })).toEqual(
+    choose("fenced", "c1-left", { peers: PEERS.reject }),
+  );
+  expect(choose("fenced", "c1-left", { peers: PEERS.reject })).toEqual({
     type: "exit",
     code: "member_removed",
     problem: "member a1 has left the cluster on purpose",
@@ -179,4 +181,12 @@ it("a step is interrupted only by another kind of step, or by another cluster to
   expect(isSameStep(join, { type: "run" })).toBe(false);
   expect(isSameStep({ type: "run" }, join)).toBe(false);
   expect(isSameStep({ type: "run" }, { type: "run", initial: PEERS.new })).toBe(true);
+});
+
+it("a machine that has left waits for the recovered cluster's quorum even if its data is damaged", () => {
+  const data = makeData(1, { ...DAMAGED, state: "left" });
+  expect(choose("fenced", "c1-left", { data, peers: PEERS.wait })).toEqual({
+    type: "wait",
+    reason: "this member was removed, and the recovered cluster has no quorum or does not answer",
+  });
 });
