@@ -89,7 +89,10 @@ export class Supervisor implements AgentApi {
 
   /** Runs until the member ends, or until the signal has shut it down. @throws RefusedError, EnvironmentError */
   async run(stop: AbortSignal): Promise<Outcome> {
-    void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), this.#life.signal);
+    void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), {
+      signal: this.#life.signal,
+      stop,
+    });
     try {
       while (!stop.aborted) {
         const result = await this.#takeStep(stop);
@@ -335,6 +338,7 @@ export class Supervisor implements AgentApi {
     local.store.remember((state) => ({
       ...state,
       token: local.token.name,
+      lastWrite: local.data?.lastWrite ?? state.lastWrite,
       member: initial === undefined && state.token === local.token.name ? state.member : undefined,
     }));
     if (initial === undefined) disk.mark.remove();

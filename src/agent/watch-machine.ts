@@ -23,7 +23,7 @@ export async function watchMachine(
   local: LocalMachine,
   greeter: Greeter,
   checkPlace: () => Promise<void>,
-  signal: AbortSignal,
+  { signal, stop }: { readonly signal: AbortSignal; readonly stop: AbortSignal },
 ): Promise<void> {
   const { machine, token } = local;
   const { logger } = machine;
@@ -43,7 +43,8 @@ export async function watchMachine(
       await task();
     } catch (error) {
       if (isExpected(error)) logger.debug(`cannot ${name}`, { error });
-      else if (!signal.aborted) logBug(logger, name, error);
+      // `stop` cancels the requests to the service at once, while this loop runs until the member has shut down.
+      else if (!signal.aborted && error !== stop.reason) logBug(logger, name, error);
     }
     running.delete(name);
   };

@@ -19,6 +19,7 @@ import type {
   ClusterMembers,
   DataContents,
   DataStatus,
+  LastWrite,
   ListedBackup,
   MachineFault,
   MachineStatus,
@@ -108,6 +109,7 @@ const CLUSTER_FIELDS = { clusterId: ID, members: MEMBERS };
 const CLUSTER = defineObject<ClusterMembers>(CLUSTER_FIELDS);
 
 const LOG_POSITION = defineObject<LogPosition>({ term: COUNT, index: COUNT });
+const LAST_WRITE = defineObject<LastWrite>({ memberId: ID, entry: LOG_POSITION, time: TIME });
 
 const REPLACED_CLUSTER = defineObject<ReplacedCluster>({
   clusterId: ID,
@@ -133,6 +135,7 @@ const ATTEMPT_FIELDS = {
   chosen: CONTACT,
   replaces: IDS,
   command: PROSE,
+  typedCommand: v.optional(PROSE),
 };
 
 export const ATTEMPT = defineObject<Attempt>(ATTEMPT_FIELDS);
@@ -155,6 +158,7 @@ export const AGENT_STATE = defineObject<AgentState>({
   ...RECOVERY_FIELDS,
   token: v.optional(NAME),
   member: v.optional(REMEMBERED_MEMBER),
+  lastWrite: v.optional(LAST_WRITE),
   mayFence: v.optional(v.boolean()),
   founding: v.optional(v.picklist(["install", "start"])),
 });
@@ -179,6 +183,7 @@ const DATA_STATUS = defineObject<DataStatus>({
   clusterId: v.optional(ID),
   memberId: v.optional(ID),
   members: MEMBERS,
+  lastWrite: v.optional(LAST_WRITE),
   contents: v.optional(DATA_CONTENTS),
   folder: v.optional(ASIDE_FOLDER),
   path: NAME,
@@ -245,6 +250,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   takesBackups: v.boolean(),
   version: NAME,
   freeBytes: COUNT,
+  freeWalBytes: v.optional(COUNT),
   time: TIME,
 });
 
@@ -284,6 +290,7 @@ export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
     folder: v.optional(ASIDE_FOLDER),
     backup: v.optional(BACKUP_NAME),
   }),
+  backupTime: v.optional(TIME),
   isLossless: v.boolean(),
   replaces: IDS,
   machines: defineList(defineObject<RecoveryOrder["machines"][number]>({ ...CONTACT_FIELDS, instance: ID })),

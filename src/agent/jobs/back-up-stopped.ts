@@ -7,22 +7,22 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { openStore, type StoreAccess } from "../backup/open-store.ts";
 import type { DataLocation } from "../member/data/data-location.ts";
 import { replayLog } from "../member/data/replay-log.ts";
-import { scanDatabase } from "../member/data/scan-database.ts";
 
 export interface StoppedBackupInput extends StoreAccess {
   readonly data: DataLocation;
   readonly workFolder: string;
   /** That of the data's own cluster, so that every backup of the restored cluster counts as newer. */
   readonly generation: number;
+  /** A revision that the cluster has committed. The backup may hold later ones too. */
+  readonly revision: number;
 }
 
 /** Removes no older backup, because the restore may be about to use the oldest. @returns the backup's name. */
 export async function backUpStopped(input: StoppedBackupInput): Promise<string> {
-  const { data, workFolder, generation } = input;
+  const { data, workFolder, generation, revision } = input;
   const store = await openStore(input);
   return replayLog(data, workFolder, (path, lastEntry) => {
     const clusterId = formatId(readMetadata(dataPaths(data).wal).clusterId);
-    const { revision } = scanDatabase(path);
     const info = { time: Date.now(), clusterId, generation, revision, lastEntry };
     return store.save(info, readAsSnapshot(path), Number.POSITIVE_INFINITY);
   });

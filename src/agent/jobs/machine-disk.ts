@@ -89,11 +89,17 @@ export class MachineDisk implements Disk {
   }
 
   freeBytes(): number {
+    return measureFreeBytes(this.#own.dataDir);
+  }
+
+  freeWalBytes(): number | undefined {
+    // The new log is staged beside the old one, in a folder that a new machine has yet to create.
+    let folder = dirname(resolve(this.#staged.walDir));
+    while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
     try {
-      const { bavail, bsize } = statfsSync(this.#own.dataDir);
-      return bavail * bsize;
+      return statSync(folder).dev === statSync(this.#own.dataDir).dev ? undefined : measureFreeBytes(folder);
     } catch {
-      return 0;
+      return undefined;
     }
   }
 
@@ -169,12 +175,15 @@ export class MachineDisk implements Disk {
     await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
   }
 
-  async backUpStopped(generation: number, signal: AbortSignal): Promise<void> {
+  async backUpStopped(
+    committed: Pick<ListedBackup, "generation" | "revision">,
+    signal: AbortSignal,
+  ): Promise<void> {
     const input = {
       ...this.#readAccess(undefined),
       data: this.#own,
       workFolder: this.#workFolder,
-      generation,
+      ...committed,
     };
     this.#prepareWork();
     const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
@@ -275,6 +284,15 @@ function openMark(options: MachineDiskOptions): Disk["mark"] {
     if (readdirSync(member).length === 0) rmdirSync(member);
   };
   return { ...mark, remove: () => onDisk("remove the registration mark", remove) };
+}
+
+function measureFreeBytes(folder: string): number {
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize;
+  } catch {
+    return 0;
+  }
 }
 
 function measureFile(path: string): number {

@@ -13,6 +13,8 @@ export interface Disk {
   writeState(state: AgentState): void;
   /** Never throws, and returns 0 if the space is unknown. */
   freeBytes(): number;
+  /** Never throws, and returns undefined unless `--wal-dir` is on another file system than the data directory. */
+  freeWalBytes(): number | undefined;
 
   /** Checks the whole log of a stopped member, but only the head of its database. @returns undefined without data. */
   readData(): StoredData | undefined;
@@ -36,7 +38,7 @@ export interface Disk {
   /** Downloads and checks a backup for `build`. The member may run. @throws RefusedError backup_damaged */
   fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void>;
   /** Stores the stopped member's data in `--backup-to`, with every entry of its log. It removes no older backup. */
-  backUpStopped(generation: number, signal: AbortSignal): Promise<void>;
+  backUpStopped(committed: Pick<ListedBackup, "generation" | "revision">, signal: AbortSignal): Promise<void>;
   /**
    * Durably stages the data of a new cluster beside the member's, which it does not change. The new data has every
    * entry of the source's log, committed or not. @returns the `leftIds` of the new data.

@@ -11,7 +11,7 @@ import { confirmPlan, createLineage } from "../rules/confirm-plan.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { GENERATION_REVISIONS } from "../rules/lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
-import { formatCommand, type RecoveryOrder } from "../rules/recovery-request.ts";
+import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery-request.ts";
 import type { LocalMachine } from "../state/local-machine.ts";
 import { withScope } from "../support/with-scope.ts";
 import { findMachines } from "./find-machines.ts";
@@ -54,7 +54,8 @@ export class AttemptDriver {
       clusterId,
       chosen: toContact(contact),
       replaces,
-      command: formatCommand(request),
+      command: formatExactCommand(order),
+      typedCommand: formatCommand(request),
     };
   }
 
@@ -118,8 +119,11 @@ export class AttemptDriver {
 
     if (plan.backsUp) {
       this.#begin("back-up");
+      const { data } = plan.source.machine;
+      // The log's last entries may never be committed. After an abort, their revision would make the cluster look rolled back.
+      const committed = { generation: data?.generation ?? 1, revision: data?.contents?.revision ?? 0 };
       await withAdvice(
-        disk.backUpStopped(plan.source.machine.data?.generation ?? 1, signal),
+        disk.backUpStopped(committed, signal),
         "cannot back up the present state",
         "repair that, or add --skip-backup, since every machine keeps its present data anyway",
       );
@@ -258,7 +262,10 @@ export class AttemptDriver {
         .catch(() => undefined);
     }
     const { problem } = store.current.aborted.find(({ id }) => id === this.attempt.id) ?? why;
-    machine.logger.warn("aborted the recovery, and kept this machine's data", { reason: problem });
+    machine.logger.warn("aborted the recovery, and kept this machine's data", {
+      reason: problem,
+      command: this.attempt.command,
+    });
   }
 
   #begin(step: AttemptStep): void {

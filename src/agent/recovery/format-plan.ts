@@ -23,7 +23,8 @@ const UNITS = [
 ] as const;
 
 /**
- * One row for each machine and each silent member, for data that was moved aside, and for the best backup.
+ * One row for each machine and each silent member, and one for the best backup. Every recovery moves more data aside, so
+ * such data gets a row only if it matters to this decision.
  * @param named The addresses that the operator has given. @param now Milliseconds since 1970.
  */
 export function formatSources(
@@ -35,8 +36,16 @@ export function formatSources(
   const { machines, failures } = survey;
   const chosen = decision.type === "plan" ? decision.source : undefined;
   const mark = (isChosen: boolean, name: string): string => `${isChosen ? "*" : " "} ${name}`;
+  const offered = "commands" in decision ? decision.commands.map(({ from }) => from) : [];
+  const listRelevantAside = (machine: AnsweringMachine): readonly DataStatus[] =>
+    machine.aside.filter(
+      (data) =>
+        data === chosen?.data ||
+        data.hasLostWrites ||
+        offered.includes(nameSource({ machine, data }, machines)),
+    );
   const rows = machines.flatMap((machine) =>
-    [machine.data, ...machine.aside].map((data) => [
+    [machine.data, ...listRelevantAside(machine)].map((data) => [
       mark(data !== undefined && data === chosen?.data, nameSource({ machine, data }, machines)),
       listAgentAddresses(machine)[0] ?? machine.address,
       ...describeData(machine, data),

@@ -7,12 +7,13 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { NoAnswerError } from "../ports/agent-api.ts";
+import type { Attempt } from "../rules/attempt.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
 import { createOrder, type FullPlan } from "../rules/confirm-plan.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
 import { planRecovery, type RecoveryDecision } from "../rules/plan-recovery.ts";
-import { formatCommand, formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
+import { formatCommand, formatExactCommand, type RecoveryRequest } from "../rules/recovery-request.ts";
 import type { SilentMember } from "../rules/silent-members.ts";
 import { findMachines, type Hints } from "./find-machines.ts";
 import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
@@ -57,11 +58,23 @@ export async function recoverCluster(
   const { decision, survey, request, hints } = await planWhenSettled(ports, wanted);
   const { machines } = survey;
   const missing = decision.silent.map(({ label }) => label);
+  const typedCommand = formatCommand(request);
+  const follow = async (
+    chosen: AnsweringMachine,
+    attempt: Pick<Attempt, "id" | "clusterId" | "command">,
+  ): Promise<void> => {
+    try {
+      await followAttempt(ports, chosen, attempt);
+      await followGrowth(ports, chosen, machines, missing);
+    } catch (error) {
+      throw attempt.command === typedCommand ? error : adviseExactCommand(error, attempt.command);
+    }
+  };
   if (decision.type === "healthy") return reportHealthy(ports, decision.machine, machines);
   if (decision.type === "under-way") {
     const { attempt } = decision;
     const running = `${attempt.chosen.name} is already running \`quorate ${attempt.command}\``;
-    if (attempt.command !== formatCommand(request))
+    if (typedCommand !== attempt.command && typedCommand !== attempt.typedCommand)
       throw new RecoveryBlockedError(decision, running, "wait until `quorate status` shows its result");
     print(`${running}, so this command only watches.`);
     const chosen = must(
@@ -69,8 +82,7 @@ export async function recoverCluster(
       () => "an attempt under way has a driver",
     );
     ports.onHandover(chosen.name);
-    await followAttempt(ports, chosen, attempt);
-    return followGrowth(ports, chosen, machines, missing);
+    return follow(chosen, attempt);
   }
 
   const warnings = [
@@ -97,22 +109,22 @@ export async function recoverCluster(
   try {
     await ports.network.connect(chosen.address, ports.signal).recover(order);
   } catch (error) {
-    // The order may have arrived, and the machine's status says whether it has.
-    if (!(error instanceof NoAnswerError)) throw error;
+    if (!isExpected(error)) throw error;
+    // Without an answer, the order may have arrived, and the machine's status says whether it has.
+    if (!(error instanceof NoAnswerError))
+      throw new RefusedError("not_recovered", `${chosen.name} has rejected the plan: ${error.problem}`, {
+        advice: error.advice ?? "repair that, and run the command again",
+        cause: error,
+      });
   }
   const clusterId = formatId(foundCluster(new Map([[chosen.name, chosen.peerUrls]]), order.id).id);
-  try {
-    await followAttempt(ports, chosen, { id: order.id, clusterId });
-  } catch (error) {
-    throw request.time === "latest" ? adviseExactTime(error, decision) : error;
-  }
-  return followGrowth(ports, chosen, machines, missing);
+  return follow(chosen, { id: order.id, clusterId, command: formatExactCommand(order) });
 }
 
 /** The attempt may have backed up the present state, and the same command would then restore the very mistake. */
-function adviseExactTime(cause: unknown, { backsUp, source: { backup } }: FullPlan): unknown {
-  if (!isExpected(cause) || !backsUp || backup === undefined) return cause;
-  const advice = `${cause.advice}; to repeat this restore, use --time ${formatTime(backup.time)}, because the latest backup may now hold the present state`;
+function adviseExactCommand(cause: unknown, command: string): unknown {
+  if (!isExpected(cause)) return cause;
+  const advice = `${cause.advice}; to repeat this restore, use \`quorate ${command}\`, because a later backup may now hold the state that you want to undo`;
   const Kind = cause instanceof RefusedError ? RefusedError : EnvironmentError;
   return new Kind(cause.code, cause.problem, { advice, cause });
 }

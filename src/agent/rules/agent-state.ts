@@ -4,7 +4,7 @@ import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from ".
 import type { Contact } from "./contact.ts";
 import { hasMoved } from "./decide-restart.ts";
 import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts";
-import type { ClusterMembers } from "./machine-status.ts";
+import type { ClusterMembers, LastWrite } from "./machine-status.ts";
 import type { ReportHint } from "./recovery-request.ts";
 
 /** A machine that has slept through more aborts than this stays frozen until the next recovery. */
@@ -14,6 +14,8 @@ export interface AgentState {
   /** The token with which the member last started. */
   readonly token?: string | undefined;
   readonly member?: RememberedMember | undefined;
+  /** From before the member's last start. A start touches the files, which would make old data look new in a plan. */
+  readonly lastWrite?: LastWrite | undefined;
   readonly attemptedGeneration: number;
   readonly attempts: readonly OpenAttempt[];
   /** This machine's own attempts that will never commit. */

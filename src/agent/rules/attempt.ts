@@ -11,8 +11,10 @@ export interface Attempt {
   readonly chosen: Contact;
   /** The IDs of the clusters that it is going to replace. */
   readonly replaces: readonly string[];
-  /** The command that began it, without the flags that do not choose the data, such as `restore --time latest`. */
+  /** The command that repeats it. A restore names its backup's own time, because `latest` may soon mean another backup. */
   readonly command: string;
+  /** The command that began it, such as `restore --time latest`. Never advise it. */
+  readonly typedCommand?: string | undefined;
 }
 
 /** An attempt that a machine has recorded, and whose outcome it does not know. The machine is frozen meanwhile. */

@@ -30,6 +30,7 @@ export function createOrder(
     generation: plan.generation,
     request: { ...request, size: plan.size },
     source: identifySource(plan.source),
+    backupTime: request.time === undefined ? undefined : plan.source.backup?.time,
     isLossless: plan.isLossless,
     replaces: plan.clusters.map(({ clusterId }) => clusterId),
     machines: machines.map((machine) => ({ ...toContact(machine), instance: machine.instance })),

@@ -1,9 +1,10 @@
 /** Combines what a data directory's files say with what the agent remembers about them. Pure. */
 import type { AgentState } from "./agent-state.ts";
 import { findReplaced, hasLostWrites, toGeneration } from "./lineage.ts";
-import type { DataStatus, StoredData } from "./machine-status.ts";
+import { comparePositions } from "./log-position.ts";
+import type { DataStatus, LastWrite, StoredData } from "./machine-status.ts";
 
-export function toDataStatus(stored: StoredData, { member, lineage }: AgentState): DataStatus {
+export function toDataStatus(stored: StoredData, { member, lineage, lastWrite }: AgentState): DataStatus {
   // A damaged log may no longer name its member.
   const isRemembered =
     stored.memberId === undefined ? stored.folder === undefined : stored.memberId === member?.memberId;
@@ -14,7 +15,7 @@ export function toDataStatus(stored: StoredData, { member, lineage }: AgentState
   const hasLeft = remembered?.removal === "left" || lineage?.leftIds.some((id) => id === memberId) === true;
   const state = stored.damage === undefined ? (remembered?.removal ?? "intact") : "damaged";
   return {
-    ...stored,
+    ...correctAge(stored, lastWrite),
     clusterId,
     memberId,
     members: stored.members.length > 0 ? stored.members : (remembered?.members ?? []),
@@ -22,5 +23,17 @@ export function toDataStatus(stored: StoredData, { member, lineage }: AgentState
     generation:
       recorded?.generation ?? remembered?.generation ?? toGeneration(stored.contents?.revision ?? 0),
     hasLostWrites: hasLostWrites(lineage, stored),
+  };
+}
+
+/** Data whose log has not grown since its member's start is as old as it was then, whatever its files' times say. */
+function correctAge(stored: StoredData, remembered: LastWrite | undefined): StoredData {
+  const { lastWrite, contents } = stored;
+  if (lastWrite === undefined || lastWrite.memberId !== remembered?.memberId) return stored;
+  if (comparePositions(lastWrite.entry, remembered.entry) !== 0) return stored;
+  return {
+    ...stored,
+    lastWrite: remembered,
+    contents: contents && { ...contents, writtenAt: remembered.time },
   };
 }

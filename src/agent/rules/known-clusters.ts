@@ -4,7 +4,7 @@ import type { OpenAttempt } from "./attempt.ts";
 import { toContact } from "./contact.ts";
 import { findReplaced, GENERATION_REVISIONS, type Lineage, type ReplacedCluster } from "./lineage.ts";
 import { comparePositions, EMPTY_LOG } from "./log-position.ts";
-import type { DataStatus } from "./machine-status.ts";
+import type { DataStatus, ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
 import type { ReportHint } from "./recovery-request.ts";
 import { isComplete, type RecoverySource } from "./recovery-source.ts";
@@ -30,6 +30,7 @@ export interface KnownCluster extends ReplacedCluster {
 /** The facts about one cluster, apart from its sources. */
 interface Traces {
   readonly disks: readonly DataStatus[];
+  readonly backups: readonly ListedBackup[];
   /** The records of the recovery that made it. */
   readonly lineages: readonly Lineage[];
   readonly attempts: readonly OpenAttempt[];
@@ -38,7 +39,7 @@ interface Traces {
   readonly report: ReportHint | undefined;
 }
 
-/** @param sources Without another cluster's backups. */
+/** Neither the survey nor the sources may have another cluster's backups. */
 export function listKnownClusters(
   survey: MachineSurvey,
   sources: readonly RecoverySource[],
@@ -50,7 +51,7 @@ export function listKnownClusters(
     [
       ...machines.flatMap(({ data, lineage }) => [data, lineage]),
       ...listOpenAttempts(machines),
-      ...sources.filter(({ backup }) => backup !== undefined),
+      ...listBackups(machines),
       report,
     ].flatMap((each) => each?.clusterId ?? []),
   );
@@ -69,6 +70,11 @@ export function listKnownClusters(
 export function listOpenAttempts(machines: readonly AnsweringMachine[]): readonly OpenAttempt[] {
   const aborted = new Set(machines.flatMap((machine) => machine.aborted).map(({ id }) => id));
   return machines.flatMap(({ attempts }) => attempts).filter(({ id }) => !aborted.has(id));
+}
+
+/** Includes the damaged ones, because their names still prove that a cluster has served. */
+function listBackups(machines: readonly AnsweringMachine[]): readonly ListedBackup[] {
+  return machines.flatMap(({ backups }) => backups?.found ?? []);
 }
 
 function describeCluster(
@@ -114,6 +120,7 @@ function findTraces(
 ): Traces {
   return {
     disks: machines.flatMap(({ data }) => (data?.clusterId === clusterId ? [data] : [])),
+    backups: listBackups(machines).filter((backup) => backup.clusterId === clusterId),
     lineages: machines.flatMap(({ lineage }) => (lineage?.clusterId === clusterId ? [lineage] : [])),
     attempts: listOpenAttempts(machines).filter((attempt) => attempt.clusterId === clusterId),
     ends: machines.flatMap(({ lineage }) => findReplaced(lineage, clusterId) ?? []),
@@ -134,11 +141,11 @@ function listMemberLists(
 
 function findNewestState(
   sources: readonly RecoverySource[],
-  { disks, lineages, attempts, ends }: Traces,
+  { disks, backups, lineages, attempts, ends }: Traces,
 ): Pick<KnownCluster, "generation" | "lastEntry" | "revision"> {
   // A recovery's record beats a generation that a member has only read in a report.
   const recorded = [...ends, ...lineages, ...attempts];
-  const witnesses = recorded.length > 0 ? recorded : [...disks, ...sources];
+  const witnesses = recorded.length > 0 ? recorded : [...disks, ...backups, ...sources];
   const states = [...ends, ...sources];
   const positions = states.map(({ lastEntry }) => lastEntry).toSorted(comparePositions);
   const firstRevisions = attempts.map(({ generation }) => generation * GENERATION_REVISIONS);

@@ -41,6 +41,8 @@ export interface MachineStatus extends Contact {
   /** quorate's version. */
   readonly version: string;
   readonly freeBytes: number;
+  /** Set if `--wal-dir` is on another file system than the data directory. */
+  readonly freeWalBytes?: number | undefined;
   readonly time: number;
 }
 
@@ -66,12 +68,22 @@ export interface StoredData {
   readonly memberId?: string | undefined;
   /** The members after every entry of the log, committed or not. Empty if they cannot be read. */
   readonly members: readonly ReportedMember[];
+  /** As of the last reading of the files. Undefined if they could not be read. */
+  readonly lastWrite?: LastWrite | undefined;
   /** Only an inspection reads this, and only from intact data. */
   readonly contents?: DataContents | undefined;
   /** The name of the `aside-…` folder. Undefined for the member's current data. */
   readonly folder?: string | undefined;
   /** The absolute path of the data directory, or of that folder. */
   readonly path: string;
+}
+
+/** The end of a member's log, and the time by which the log had got there. */
+export interface LastWrite {
+  readonly memberId: string;
+  readonly entry: LogPosition;
+  /** Milliseconds since 1970. */
+  readonly time: number;
 }
 
 export interface DataContents {

@@ -17,14 +17,13 @@ import { REPORTED_GENERATION_MAX, toGeneration } from "./lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import {
-  hasRoom,
   isComplete,
   isServed,
   listBackupSources,
   listDataSources,
   type RecoverySource,
 } from "./recovery-source.ts";
-import { estimateRequiredBytes } from "./required-space.ts";
+import { findShortage } from "./required-space.ts";
 import type { SilentMember } from "./silent-members.ts";
 
 /** Above the range that reports can claim, other machines are believed to be at most this many generations ahead. */
@@ -78,9 +77,10 @@ export function planRecovery(
   const stored = listDataSources(machines);
   const sources = [...stored, ...listBackupSources(machines)];
   // Another cluster's backups are no part of this cluster's history, and that cluster must never be fenced.
+  const isForeign = request.origin?.keys !== undefined;
   const clusters = listKnownClusters(
-    { ...survey, machines },
-    request.origin?.keys ? stored : sources,
+    { ...survey, machines: isForeign ? machines.map((each) => ({ ...each, backups: undefined })) : machines },
+    isForeign ? stored : sources,
     request.report,
   );
   const silent = dropRepeats(
@@ -120,12 +120,12 @@ function judge(
 
   const { source } = choice;
   const { machine } = source;
-  if (!hasRoom(source))
+  const shortage = findShortage(machine, source.bytes);
+  if (shortage !== undefined)
     return {
       type: "no-room",
-      problem: `${machine.name} needs ${humanBytes(estimateRequiredBytes(source.bytes))} of free space to build the new cluster, but has ${humanBytes(machine.freeBytes)}`,
-      advice:
-        "free that space on the disk of its data directory, or enlarge the disk, and run the command again",
+      problem: `${machine.name} needs ${humanBytes(shortage.requiredBytes)} of free space to build the new cluster, but has ${humanBytes(shortage.freeBytes)}`,
+      advice: `free that space on the disk of its ${shortage.folder}, or enlarge the disk, and run the command again`,
     };
   const unconfirmed = clusters
     .flatMap(({ decisive }) => decisive)

@@ -46,6 +46,8 @@ export interface RecoveryOrder {
   readonly generation: number;
   readonly request: RecoveryRequest;
   readonly source: SourceId;
+  /** The time of the backup that a restore has chosen, in milliseconds since 1970. */
+  readonly backupTime?: number | undefined;
   /** Whether the plan has promised that nothing is lost. */
   readonly isLossless: boolean;
   /** The IDs of all clusters that the plan knew. */
@@ -61,8 +63,15 @@ export function formatCommand({
   origin,
 }: Pick<RecoveryRequest, "from" | "time" | "origin">): string {
   if (time === undefined) return from === undefined ? "recover" : `recover --from ${from}`;
-  const source = origin === undefined ? "" : " …";
-  return `restore --time ${time === "latest" ? time : formatTime(time)}${source}`;
+  // The values are private, and this text is not.
+  const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
+  const location = origin?.location === undefined ? "" : " --backup-from …";
+  return `restore --time ${time === "latest" ? time : formatTime(time)}${cluster}${location}`;
+}
+
+/** The command that chooses the order's data again, even after more backups have been taken. */
+export function formatExactCommand({ request, backupTime }: RecoveryOrder): string {
+  return formatCommand({ ...request, time: backupTime ?? request.time });
 }
 
 /** As `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */

@@ -3,7 +3,7 @@ import { comparePositions, type LogPosition } from "./log-position.ts";
 import { type DataStatus, hasLeader, type ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
 import type { SourceId } from "./recovery-request.ts";
-import { estimateRequiredBytes } from "./required-space.ts";
+import { findShortage } from "./required-space.ts";
 import { listData } from "./silent-members.ts";
 
 /** A running leader's log cannot be read while it grows, but it has every acknowledged write. */
@@ -83,7 +83,7 @@ export function isServed({ machine, data }: Pick<RecoverySource, "machine" | "da
 }
 
 export function hasRoom({ machine, bytes }: RecoverySource): boolean {
-  return machine.freeBytes >= estimateRequiredBytes(bytes);
+  return findShortage(machine, bytes) === undefined;
 }
 
 export function identifySource({ machine, data, backup }: RecoverySource): SourceId {

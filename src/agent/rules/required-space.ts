@@ -1,4 +1,5 @@
 /** The free space that a recovery needs on the chosen machine. Pure. */
+import type { MachineStatus } from "./machine-status.ts";
 
 /** A member keeps one log segment of 64 MB open, and a second one ready. */
 const LOG_BYTES = 128_000_000;
@@ -8,6 +9,19 @@ const LOG_BYTES = 128_000_000;
  */
 const COPIES = 3;
 
-export function estimateRequiredBytes(sourceBytes: number): number {
-  return COPIES * sourceBytes + LOG_BYTES;
+export interface DiskSpace {
+  readonly folder: "data directory" | "--wal-dir";
+  readonly requiredBytes: number;
+  readonly freeBytes: number;
+}
+
+/** Returns the first of the machine's disks that has too little room to build a cluster from a source of this size. */
+export function findShortage(
+  { freeBytes, freeWalBytes }: Pick<MachineStatus, "freeBytes" | "freeWalBytes">,
+  sourceBytes: number,
+): DiskSpace | undefined {
+  const requiredBytes = COPIES * sourceBytes + (freeWalBytes === undefined ? LOG_BYTES : 0);
+  if (freeBytes < requiredBytes) return { folder: "data directory", requiredBytes, freeBytes };
+  if (freeWalBytes === undefined || freeWalBytes >= LOG_BYTES) return undefined;
+  return { folder: "--wal-dir", requiredBytes: LOG_BYTES, freeBytes: freeWalBytes };
 }

@@ -240,6 +240,7 @@ export class LocalMachine implements AgentContext {
       takesBackups: policy.takesBackups,
       version,
       freeBytes: disk.freeBytes(),
+      freeWalBytes: disk.freeWalBytes(),
       time: clock.date(),
     };
   }

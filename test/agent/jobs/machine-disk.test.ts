@@ -36,6 +36,13 @@ test("a machine that has registered in vain looks like neither a member nor a pr
   expect(readdirSync(dataDir)).toEqual(["agent"]);
 });
 
+test("the log's free space is measured only if its folder is on another file system", () => {
+  const dataDir = temporaryFolder();
+  expect(openDisk({ dataDir }).freeWalBytes()).toBeUndefined();
+  expect(openDisk({ dataDir, walDir: join(temporaryFolder(), "wal") }).freeWalBytes()).toBeUndefined();
+  expect(openDisk({ dataDir, walDir: "/dev/not/yet/created" }).freeWalBytes()).toBeTypeOf("number");
+});
+
 test("a build takes no folder that the machine has not moved aside", async () => {
   const source = { type: "data", folder: "aside-1/../.." } as const;
   const building = openDisk({ dataDir: temporaryFolder() }).build(

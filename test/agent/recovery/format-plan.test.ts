@@ -66,6 +66,15 @@ describe("the table of sources", () => {
     ]);
   });
 
+  it("leaves out data that was moved aside, unless it is chosen or the operator must choose", () => {
+    const aside = ["aside-1", "aside-2"].map((folder) => makeData(1, { folder }));
+    const showNames = (options: PlanOptions) =>
+      showRows([makeRecovered(1, {}, { aside })], options).map((row) => row.split(" | ")[0]);
+    expect(showNames({ from: "m1" })).toEqual(["* m1"]);
+    expect(showNames({ from: "m1/aside-2" })).toEqual(["m1", "* m1/aside-2"]);
+    expect(showNames({ from: "m1/aside" })).toEqual(["m1", "m1/aside-1", "m1/aside-2"]);
+  });
+
   it.for([
     [-5000, "0 seconds"],
     [119_000, "119 seconds"],

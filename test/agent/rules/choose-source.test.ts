@@ -50,6 +50,11 @@ describe("a recovery", () => {
       [makeRecovered(1, {}, { ...BACKUP, lineage: undefined })],
       "m1",
     ],
+    [
+      "a survivor to an earlier generation that has left only a backup and an empty log",
+      [makeRecovered(1, {}, { lineage: undefined }), makeSurvivor(2, { index: 0 }, BACKUP)],
+      "m1",
+    ],
     ["a backup to an older survivor", [makeSurvivor(1, { index: 99 }, BACKUP)], "m1 backup-100"],
     [
       "a backup to damaged data",
@@ -249,6 +254,11 @@ describe("the source that the operator has accepted", () => {
     expect(choose(machines, { accepted: { instance: "i2" } })).toBe(expected);
   });
 
+  it("loses to a survivor if it is only a backup of the same entry", () => {
+    const accepted = { instance: "i1", backup: "backup-100" };
+    expect(choose([makeMachine(1, BACKUP), makeSurvivor(2)], { accepted })).toBe("m2");
+  });
+
   it("stays the latest backup although another one has been taken since", () => {
     const machines = [1, 2].map((n) => makeSurvivor(n, {}, listBackups(makeBackup(20), makeBackup(10))));
     expect(choose(machines, { time: "latest", accepted: { instance: "i2", backup: "backup-10" } })).toBe(
@@ -269,5 +279,8 @@ describe("the source that the operator has accepted", () => {
 it("an attempt's command shows the choice of data, but never another cluster's keys", () => {
   expect(formatCommand({})).toBe("recover");
   expect(formatCommand({ time: "latest" })).toBe("restore --time latest");
-  expect(formatCommand(OTHER_CLUSTER)).toBe("restore --time latest …");
+  expect(formatCommand(OTHER_CLUSTER)).toBe("restore --time latest --from-cluster …");
+  expect(formatCommand({ time: "latest", origin: { location: "/private" } })).toBe(
+    "restore --time latest --backup-from …",
+  );
 });

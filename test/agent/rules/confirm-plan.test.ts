@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { confirmPlan, createLineage, createOrder } from "#agent/rules/confirm-plan.ts";
+import { confirmPlan, createLineage, createOrder, listLeftIds } from "#agent/rules/confirm-plan.ts";
 import {
   DAMAGED,
   listBackups,
@@ -174,6 +174,11 @@ describe("the new lineage", () => {
     ]);
   });
 
+  it("learns who has left from the stopped members while a serving member's files cannot be read", () => {
+    const machines = [serve(FIRST), makeSurvivor(2, { leftIds: ["a4"] }, listBackups(makeBackup(9)))];
+    expect(listLeftIds(plan(machines, { time: "latest" }), makeSurvey(machines))).toEqual(["a4"]);
+  });
+
   it("does not keep out a member whose removal was interrupted", () => {
     expect(found(TWO, ["a3", "a4"]).leftIds).toEqual(["a4"]);
   });
@@ -188,7 +193,17 @@ describe("the new lineage", () => {
       makeReplaced({ clusterId: `e${at}`, generation: at + 2 }),
     );
     const lineage = makeLineage({ generation: 70, replaces: old.toReversed() });
-    const { replaces } = found([makeRecovered(1, {}, { lineage }), makeSurvivor(2, DAMAGED)]);
-    expect(replaces).toMatchObject([...old.slice(2), { clusterId: "c1" }, { clusterId: "c2" }]);
+    const machines = [
+      makeRecovered(1, {}, { lineage }),
+      makeSurvivor(2, DAMAGED),
+      makeSurvivor(3, { ...DAMAGED, clusterId: "e63" }),
+    ];
+    for (const answers of [machines, machines.toReversed()])
+      expect(found(answers).replaces).toMatchObject([
+        ...old.slice(2, -1),
+        { clusterId: "e63" },
+        { clusterId: "c1" },
+        { clusterId: "c2" },
+      ]);
   });
 });

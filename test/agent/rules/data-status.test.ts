@@ -77,3 +77,16 @@ it.for<[string, Parameters<typeof makeData>[1], Partial<AgentState>, Partial<Dat
 ])("data %s", ([, stored, state, expected]) => {
   expect(toDataStatus(makeData(1, stored), makeState(state))).toMatchObject(expected);
 });
+
+it.for([
+  ["keeps its age if a start has only touched its files", {}, 1000],
+  ["has its files' age once its log has grown", { entry: { term: 2, index: 99 } }, 5000],
+  ["does not get the age of another member's data", { memberId: "a2" }, 5000],
+] as const)("data %s", ([, before, time]) => {
+  const lastWrite = { memberId: "a1", entry: { term: 2, index: 100 }, time: 5000 };
+  const state = makeState({ lastWrite: { ...lastWrite, time: 1000, ...before } });
+  expect(toDataStatus(makeData(1, { lastWrite, writtenAt: 5000 }), state)).toMatchObject({
+    lastWrite: { time },
+    contents: { writtenAt: time },
+  });
+});

@@ -179,6 +179,10 @@ describe("the table of a cluster's status", () => {
       ]);
   });
 
+  it("shows a member as starting if it has a leader before its cluster is known", () => {
+    expect(listStates(judge([answer(1, { data: undefined })]))).toEqual(["none starting"]);
+  });
+
   it("takes the size from the token, unless the token follows another cluster", () => {
     expect(judge(THREE, { report: REPORT, size: 5 }).size).toBe(5);
     expect(judge(THREE, { report: REPORT }).size).toBe(3);
@@ -267,6 +271,12 @@ describe("the status of a cluster without a leader", () => {
     },
   ])("does not count on $what", ({ machines }) => {
     expect(listCodes(judge(machines))[0]).toBe("no-quorum");
+  });
+
+  it("names the missing voters in natural order, even if another machine has taken an address", () => {
+    const members = [10, 2, 1].map((n) => listMember(n));
+    const verdict = judge([answer(1, LEADERLESS, { members }), answer(10, { ...SPARE, name: "other" })]);
+    expect(readFirst(verdict)).toContain("without m2, m10;");
   });
 
   it("counts a member without its agent only once", () => {
@@ -446,6 +456,12 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     expect(readFirst(verdict)).toMatch(text);
   });
 
+  it("ignores the alarms of a machine in another cluster", () => {
+    const alarms = [{ member: "a4", type: "NOSPACE" }];
+    const stranger = answer(4, { ...LEADERLESS, alarms }, { clusterId: "c9" });
+    expect(listCodes(judge([stranger, ...THREE]))).toEqual(["other-cluster m4"]);
+  });
+
   it("has no finding just within the limits", () => {
     expect(
       judgeThird({ ...withCertificate(NOW, 2 * NOW), clockAheadMs: 59_999, freeBytes: 128e6 }).findings,
@@ -469,6 +485,10 @@ describe("the token's part in a cluster's status", () => {
     expect(judge([...TWO, answer(3, { alarms: [] })], { report: { ...REPORT, health } }).findings).toEqual(
       [],
     );
+  });
+
+  it("is to give the size if no machine answers and its report lists nobody", () => {
+    expect(judge([], { report: { ...REPORT, members: [] }, size: 5 }).size).toBe(5);
   });
 
   it("is only a warning, after the errors, if the service is down", () => {

@@ -177,6 +177,19 @@ describe("a plan", () => {
     ]);
   });
 
+  it("does not take a majority of empty logs for a cluster's final state", () => {
+    const machines = [1, 2].map((n) => makeSurvivor(n, { term: 0, index: 0 }));
+    expect(decide(machines).clusters).toMatchObject([{ isFinal: false }]);
+  });
+
+  it("counts a report's members only towards the cluster that it names", () => {
+    const report = makeReport({ clusterId: "c9", members: [makeMember(5)] });
+    expect(decide(survive(1), { report }).clusters).toMatchObject([
+      { clusterId: "c1", contacts: [1, 2, 3].map(makeContact) },
+      { clusterId: "c9", contacts: [makeContact(5)] },
+    ]);
+  });
+
   it("notes where an unfinished attempt's cluster would have begun", () => {
     expect(decide([makeSurvivor(2, {}, FROZEN)]).clusters).toMatchObject([
       { generation: 1, revision: 100, isFinal: false },

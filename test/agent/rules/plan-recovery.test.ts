@@ -41,6 +41,15 @@ describe("a cluster with a quorum", () => {
     expect(decide([serve(makeRecovered(1)), makeSurvivor(2)]).type).toBe("healthy");
   });
 
+  it("needs no recovery although a member has moved lost writes aside", () => {
+    const aside = [makeData(1, { folder: "aside-1", index: 101 })];
+    expect(decide([serve(makeRecovered(1, {}, { aside }))]).type).toBe("healthy");
+  });
+
+  it("has not split just because a member that is joining finds the old cluster's backups", () => {
+    expect(decide([serve(makeRecovered(1)), serve(makeMachine(2, BACKUP), "follower")]).type).toBe("healthy");
+  });
+
   it("is recognised by one follower's word", () => {
     expect(decide(HEALTHY.slice(0, 1), { silence: { 2: { peer: RUNS } } }).type).toBe("healthy");
   });
@@ -90,6 +99,7 @@ describe("the promise that nothing is lost", () => {
   it.for<[string, Machines, PlanOptions?]>([
     ["two of three logs", TWO],
     ["the only voter's log", [makeRecovered(1), makeSurvivor(2)]],
+    ["the only voter's log if a replaced member answers first", [makeSurvivor(2), makeRecovered(1)]],
     ["a majority with an empty log", [...ONE, makeSurvivor(2, { term: 0, index: 0 })]],
     ["a majority and a backup of its last entry", [...ONE, makeSurvivor(2, {}, BACKUP)]],
     ["a shorter log that could win an election", [...TWO, makeSurvivor(3, { index: 101 })], { from: "m1" }],
@@ -228,6 +238,20 @@ describe("a recovery stops", () => {
     expect(decide([...others, makeSurvivor(2, { members }, unknown)]).type).toBe("unknown-health");
   });
 
+  it.for([
+    [3e6 - 1, 128e6, "data directory"],
+    [3e6, 128e6 - 1, "--wal-dir"],
+  ] as const)(
+    "if separate disks have %i and %i bytes, which is too little for the %s",
+    ([freeBytes, freeWalBytes, folder]) => {
+      expect(decide([makeSurvivor(1, {}, { freeBytes, freeWalBytes })])).toMatchObject({
+        type: "no-room",
+        advice: expect.stringContaining(folder),
+      });
+      expect(decide([makeSurvivor(1, {}, { freeBytes: 3e6, freeWalBytes: 128e6 })]).type).toBe("plan");
+    },
+  );
+
   it("if the newest data has no room for three copies and a log, rather than taking older data", () => {
     const decideWith = (freeBytes: number) =>
       decide([...ONE, makeSurvivor(2, { index: 101 }, { freeBytes })]);
@@ -256,6 +280,18 @@ describe("the new cluster", () => {
     ],
     ["the chosen machine's own high attempt", 5001, [makeSurvivor(1, {}, { attemptedGeneration: 5000 })]],
     ["the chosen machine's own high revision", 5001, [makeSurvivor(1, { revision: 5000e12 })]],
+    [
+      "the high revision that a restore gives up",
+      5001,
+      [makeSurvivor(1, { revision: 5000e12 }, BACKUP)],
+      { time: "latest" },
+    ],
+    ["a stranger's high revision", 4021, [...ONE, makeSurvivor(2, { index: 9, revision: 8999e12 })]],
+    [
+      "the high revision of a backup that it does not use",
+      4021,
+      [makeSurvivor(1, {}, listBackups(makeBackup(9, { revision: 8999e12 })))],
+    ],
     ["a revision that was raised by hand", 7, [makeSurvivor(1, { revision: 6e12 })]],
     [
       "a serving member's revision",
@@ -298,6 +334,18 @@ it.for<[string, boolean, Machines, PlanOptions]>([
   ["a restore over damaged data", false, [makeSurvivor(1, DAMAGED, BACKUP)], { time: "latest" }],
 ])("%s first backs up the present state: %s", ([, expected, machines, options]) => {
   expect(plan(machines, options).backsUp).toBe(expected);
+});
+
+it("replaces a cluster that only a damaged backup names, unless the backup is another cluster's", () => {
+  const newest = makeBackup(200, { clusterId: "c2", generation: 2, revision: 2e12 });
+  const machines = [
+    makeMachine(1, { backups: { found: [newest, makeBackup(100)], damaged: [newest.name] } }),
+  ];
+  // Its writes are not recovered, so a machine that returns with them must say so.
+  expect(plan(machines).clusters).toContainEqual(
+    expect.objectContaining({ clusterId: "c2", generation: 2, lastEntry: { term: 0, index: 0 } }),
+  );
+  expect(plan(machines, OTHER_CLUSTER).clusters).toEqual([]);
 });
 
 it("starts above the revision of a backup that it cannot use because it is damaged", () => {

@@ -78,6 +78,10 @@ it("an answer at any of a member's addresses counts", () => {
   expect(findSilent([makeMachine(2)], {}, TWO_HOSTS)).toMatchObject([{ agent: undefined }]);
 });
 
+it("no agent is sought at a malformed peer URL", () => {
+  expect(listAgentAddresses({ name: "", peerUrls: ["xhttp://a:2380", "http://a:2380x"] })).toEqual([]);
+});
+
 it("an agent is sought once on each host of its member's peer URLs", () => {
   const peerUrls = [
     "https://a.example:2380",

@@ -29,12 +29,12 @@ export function storeBackup(
   host: Host,
   cluster: Cluster,
   last: Entry,
-  { generation, time }: Pick<BackupInfo, "generation" | "time">,
+  { generation, revision, time }: Pick<BackupInfo, "generation" | "revision" | "time">,
 ): void {
   const { world } = host;
   if (host.has("bucketReadOnly") || world.strikes("failedUpload", 250))
     throw new BackupError("store a backup", "s3://private denies it");
-  const { term, index, revision } = last;
+  const { term, index } = last;
   const listed = {
     name: `backup-${world.createId()}`,
     time,

@@ -71,15 +71,19 @@ export async function repairCluster(world: World, operator: Operator, leader: Et
     await operator.adopt(cluster);
   if (service.report?.size !== world.size || cluster.committed.members.length > world.size)
     await operator.resize(world.size);
-  for (const { member, url } of hosts) {
+  for (const { member, name, url } of hosts) {
     // A member updates its address once for each start, and the other copy of its disk may have done so later.
     const isMisplaced = leader.data.last.members.some(
       ({ id, peerUrls }) => id === member?.id && !peerUrls.includes(url),
     );
-    if (isMisplaced && cluster.hasRunCopy) member?.exit(137);
+    // The machine that had the copy now waits, because the copy has left its name on this member.
+    const listedName = leader.data.last.members.find(({ id }) => id === member?.id)?.name;
+    const blocksName = listedName !== name && hosts.some((each) => each.name === listedName && !each.member);
     const holder = leader.data.last.members.find(
       ({ id, peerUrls }) => id !== member?.id && peerUrls.includes(url),
     );
+    // A restart does not free a URL, and it may cost the quorum that is needed for that.
+    if (holder === undefined && (isMisplaced || blocksName) && cluster.hasRunCopy) member?.exit(137);
     if (holder !== undefined && member?.data.cluster === cluster && leader.confirm())
       leader.propose(
         changeMember(leader.data.last, holder.id, { peerUrls: [`http://unused-${world.createId()}:2380`] }),

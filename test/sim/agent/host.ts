@@ -18,8 +18,10 @@ export type Condition =
   | "unreadable"
   | "expired"
   | "crashLoop"
+  | "brokenProgram"
   | "diskFull"
   | "littleSpace"
+  | "littleWalSpace"
   | "buildFails"
   | "backupsHidden"
   | "bucketReadOnly"
@@ -48,6 +50,8 @@ export class Host implements Place {
   admittedTo: Cluster | undefined;
   /** When its member last ran, or had a good reason not to. */
   excusedAtMs = 0;
+  /** The last state that the agent knows to be on its disk. A write that has failed may have replaced it. */
+  syncedState: AgentState | undefined;
   /** Lets a script act at an exact step. */
   onStateWritten: ((state: AgentState) => void) | undefined;
 

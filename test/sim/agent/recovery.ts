@@ -7,15 +7,31 @@ import type { Cluster, Data } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";
 import type { Volume } from "./volume.ts";
 
+interface FrozenDisk {
+  readonly state: AgentState;
+  readonly data: Data | undefined;
+  readonly allData: readonly Data[];
+  /** The attempts that it had recorded earlier. */
+  readonly recorded: readonly Recovery[];
+}
+
 export interface Recovery {
   readonly order: RecoveryOrder;
   /** Whether the text that the operator has accepted warns of a loss. */
   readonly announcesLoss: boolean;
   /** The disks that have recorded the attempt, with their state before that. */
-  readonly frozen: Map<Volume, { readonly state: AgentState; readonly data: Data | undefined }>;
+  readonly frozen: Map<Volume, FrozenDisk>;
   source?: { readonly cluster: Cluster; readonly last: Entry };
   /** Set by the commit. */
   lineage?: Lineage;
   /** For each earlier cluster that this recovery had no means to stop, the reason. */
   readonly excuses: Map<Cluster, Counter>;
+}
+
+/** The disks as the chosen machine could see them. Another recovery may since have thawed one, and given it other data. */
+export function listWitnesses({ order, frozen }: Recovery): readonly FrozenDisk[] {
+  return [...frozen].map(([{ state, data, allData }, before]) => {
+    const isFrozen = state.attempts.some(({ id }) => id === order.id);
+    return isFrozen ? { ...before, data, allData } : before;
+  });
 }

@@ -45,6 +45,7 @@ export class SimulatedDisk implements Disk {
   }
 
   readState(): AgentState {
+    this.#host.syncedState = this.#volume.state;
     return this.#volume.state;
   }
 
@@ -57,7 +58,9 @@ export class SimulatedDisk implements Disk {
     });
     if (this.#host.world.strikes("failedSync", 20))
       throw new EnvironmentError("disk_error", "cannot sync the folder");
-    if (this.#process.isAlive) this.noteCommit();
+    if (!this.#process.isAlive) return;
+    this.#host.syncedState = state;
+    this.noteCommit();
   }
 
   /** A commit counts once its agent can act on it: after a write that has succeeded, or after a restart. */
@@ -81,6 +84,10 @@ export class SimulatedDisk implements Disk {
 
   freeBytes(): number {
     return this.#host.has("diskFull") || this.#host.has("littleSpace") ? 38e6 : 1e10;
+  }
+
+  freeWalBytes(): number | undefined {
+    return this.#host.has("littleWalSpace") ? 38e6 : undefined;
   }
 
   readData(): StoredData | undefined {
@@ -133,11 +140,14 @@ export class SimulatedDisk implements Disk {
     this.#fetched = backup;
   }
 
-  async backUpStopped(generation: number, signal: AbortSignal): Promise<void> {
+  async backUpStopped(
+    committed: Pick<ListedBackup, "generation" | "revision">,
+    signal: AbortSignal,
+  ): Promise<void> {
     await this.#work(signal, 1000);
     const { cluster, last } = this.#readStopped(undefined);
     this.#write(() =>
-      storeBackup(this.#host, cluster, last, { generation, time: this.#process.clock().date() }),
+      storeBackup(this.#host, cluster, last, { ...committed, time: this.#process.clock().date() }),
     );
   }
 
@@ -201,12 +211,13 @@ export class SimulatedDisk implements Disk {
 
   #noteAttempts({ attempts, aborted }: AgentState): void {
     const { recoveries, states } = this.#host.world;
-    const { state, data } = this.#volume;
+    const { state, data, allData } = this.#volume;
     if (aborted.length > state.aborted.length) states.add("attempt aborted");
     for (const { id } of attempts) {
       const frozen = recoveries.get(id)?.frozen;
       if (frozen?.has(this.#volume) !== false) continue;
-      frozen.set(this.#volume, { state, data });
+      const recorded = [...recoveries.values()].filter((each) => each.frozen.has(this.#volume));
+      frozen.set(this.#volume, { state, data, allData, recorded });
       if (state.attempts.length > 0) states.add("two attempts open");
     }
   }

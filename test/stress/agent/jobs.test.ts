@@ -76,13 +76,16 @@ test("nothing is built from the data of a running member", async () => {
 
 test("another cluster restores a stopped member's backup with only its keys, and rejects it once it is damaged", async () => {
   const backupTo = temporaryFolder();
-  await openDisk({ ...(await storeMember(HISTORY)).location, backupTo }).backUpStopped(1, RUNNING);
+  await openDisk({ ...(await storeMember(HISTORY)).location, backupTo }).backUpStopped(
+    { generation: 1, revision: 2 },
+    RUNNING,
+  );
   const [name = ""] = readdirSync(backupTo);
   const disk = openDisk({ dataDir: temporaryFolder(), openKey: () => new TokenKey() });
   const origin = { location: backupTo, keys: deriveBackupKeys(KEY) };
   expect(await disk.listBackups(undefined, RUNNING)).toBeUndefined();
   expect(await disk.listBackups(origin, RUNNING)).toMatchObject([
-    { name, generation: 1, revision: 3, lastEntry: { term: 2, index: 3 } },
+    { name, generation: 1, revision: 2, lastEntry: { term: 2, index: 3 } },
   ]);
   await disk.fetchBackup(name, origin, RUNNING);
   expect(await disk.build({ ...TARGET, source: { type: "backup" } }, RUNNING)).toEqual(["a1"]);

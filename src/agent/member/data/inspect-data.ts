@@ -1,5 +1,4 @@
 /** Reads all of a member's data, to find out whether a recovery can use it, and how new it is. */
-import { statSync } from "node:fs";
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
@@ -9,6 +8,7 @@ import type { MemberFiles } from "./member-files.ts";
 import { describeData } from "./read-data.ts";
 import { scanDatabase } from "./scan-database.ts";
 import { statData } from "./stat-data.ts";
+import { statDatabase } from "./stat-database.ts";
 
 /** The inspection fails if the files change under this many readings. */
 const READINGS_MAX = 5;
@@ -48,13 +48,6 @@ function readContents(files: MemberFiles, memberId: bigint): DataContents {
       `the cluster has raised a CORRUPT alarm for the database ${path}`,
     );
   const { revision, leftIds } = scanDatabase(path);
-  let writtenAt = 0;
-  // SQLite keeps the newest changes in a second file.
-  for (const file of [path, `${path}-wal`]) {
-    const stats = statSync(file, { throwIfNoEntry: false });
-    if (stats === undefined || stats.size === 0) continue;
-    bytes += stats.size;
-    writtenAt = Math.max(writtenAt, Math.floor(stats.mtimeMs));
-  }
-  return { lastEntry, revision, bytes, writtenAt, leftIds };
+  const stats = statDatabase(files);
+  return { lastEntry, revision, bytes: bytes + stats.bytes, writtenAt: stats.modifiedAt, leftIds };
 }

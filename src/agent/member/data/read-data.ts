@@ -14,6 +14,7 @@ import type { DataLocation } from "./data-location.ts";
 import { type MemberFiles, openMemberFiles } from "./member-files.ts";
 import { explainDiskError } from "./on-disk.ts";
 import { replayMembers } from "./replay-members.ts";
+import { statDatabase } from "./stat-database.ts";
 
 /** A file that cannot be read proves nothing about its contents, so its codes are not among these. */
 const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "backend_behind"] as const;
@@ -58,6 +59,7 @@ export function describeData(
       clusterId: formatId(clusterId),
       memberId: formatId(nodeId),
       members: replayMembers(files),
+      lastWrite: { memberId: formatId(nodeId), entry: files.lastEntry, time: statDatabase(files).modifiedAt },
     };
     return { ...data, contents: readContents?.(files, nodeId) };
   } catch (error) {

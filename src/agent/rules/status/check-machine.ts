@@ -7,7 +7,7 @@ import { isReplaced } from "../lineage.ts";
 import { hasLeader, type MachineFault } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { formatTime } from "../recovery-request.ts";
-import { estimateRequiredBytes } from "../required-space.ts";
+import { findShortage } from "../required-space.ts";
 import { listData } from "../silent-members.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate } from "./cluster-view.ts";
 import { createFinding, SEE_LOG, type StatusCode, type StatusFinding } from "./status-finding.ts";
@@ -143,12 +143,13 @@ function checkClock({ name, clockAheadMs }: AnsweringMachine): StatusFinding | u
   );
 }
 
-function checkDisk({ name, freeBytes, member }: AnsweringMachine): StatusFinding | undefined {
-  const requiredBytes = estimateRequiredBytes(member?.dbBytes ?? 0);
-  if (freeBytes >= requiredBytes) return undefined;
+function checkDisk(machine: AnsweringMachine): StatusFinding | undefined {
+  const shortage = findShortage(machine, machine.member?.dbBytes ?? 0);
+  if (shortage === undefined) return undefined;
+  const { folder, freeBytes, requiredBytes } = shortage;
   return createFinding(
     "low-disk",
-    `${name} has ${humanBytes(freeBytes)} of free space, and a recovery would need ${humanBytes(requiredBytes)}`,
-    "free some space on the disk of its data directory, or enlarge the disk",
+    `${machine.name} has ${humanBytes(freeBytes)} of free space, and a recovery would need ${humanBytes(requiredBytes)}`,
+    `free some space on the disk of its ${folder}, or enlarge the disk`,
   );
 }

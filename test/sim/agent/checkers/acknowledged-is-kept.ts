@@ -2,7 +2,7 @@
 import { must } from "#lib/assert.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import { type Entry, findEntry, hasWrite } from "../etcd/log.ts";
-import type { Recovery } from "../recovery.ts";
+import { listWitnesses, type Recovery } from "../recovery.ts";
 import type { World } from "../world.ts";
 
 const NAME = "acknowledged-is-kept";
@@ -19,7 +19,7 @@ export function checkCommit(world: World, cluster: Cluster, entry: Entry): void 
 
 /** Called when a recovery commits. */
 export function checkSource(world: World, recovery: Recovery): void {
-  const { order, frozen, announcesLoss, excuses } = recovery;
+  const { order, announcesLoss, excuses } = recovery;
   const source = must(recovery.source, () => "a commit follows a build");
   world.states.add(announcesLoss ? "recovered with announced loss" : "recovered without loss");
   if (order.source.backup !== undefined) world.states.add("recovered from a backup");
@@ -30,7 +30,7 @@ export function checkSource(world: World, recovery: Recovery): void {
     if (cluster === source.cluster || isOpen) checkPromise(world, recovery, cluster.committed.write);
   }
   if (order.request.from !== undefined || order.request.time !== undefined) return;
-  for (const { data } of frozen.keys()) {
+  for (const { data } of listWitnesses(recovery)) {
     if (data === undefined || data.damage !== undefined || data.cluster.hasRunCopy) continue;
     const { cluster, memberId, last } = data;
     if (

@@ -22,9 +22,23 @@ export function checkServing(world: World, cluster: Cluster): void {
 export function findExcuses(world: World, created: Cluster, recovery: Recovery): void {
   for (const earlier of world.clusters) {
     const excuse =
-      findExcuse(world, earlier, recovery) ?? findInheritedExcuse(world, earlier, created, recovery);
+      findLateExcuse(world, earlier, created) ??
+      findExcuse(world, earlier, recovery) ??
+      findInheritedExcuse(world, earlier, created, recovery);
     if (excuse !== undefined) recovery.excuses.set(earlier, excuse);
   }
+}
+
+/** The chosen machine was declared gone, and its commit takes effect only after the recovery that did so. */
+function findLateExcuse({ clusters }: World, earlier: Cluster, created: Cluster): AgentState | undefined {
+  if (!earlier.recovery?.order.replaces.includes(created.id)) return undefined;
+  const isDeclaredGone = clusters.some(
+    ({ recovery }) =>
+      recovery?.announcesLoss &&
+      recovery.order.replaces.includes(created.id) &&
+      created.first.members.every(({ name }) => recovery.order.request.gone.includes(name)),
+  );
+  return isDeclaredGone ? "excused split: declared gone" : undefined;
 }
 
 function findExcuse(

@@ -1,16 +1,17 @@
 /** A recovered cluster starts above every revision that a client has seen, unless no trace of that generation was in reach. */
 import type { Cluster } from "../etcd/cluster.ts";
-import type { Recovery } from "../recovery.ts";
+import { listWitnesses, type Recovery } from "../recovery.ts";
 import type { World } from "../world.ts";
 
-export function checkRevision(world: World, created: Cluster, { frozen, order, source }: Recovery): void {
+export function checkRevision(world: World, created: Cluster, recovery: Recovery): void {
+  const { order, source } = recovery;
   for (const earlier of world.clusters) {
     if (!earlier.hasServed || created.first.revision > earlier.committed.revision) continue;
-    const hasWitness = [...frozen].some(
-      ([volume, { state }]) =>
-        earlier.recovery?.frozen.has(volume) ||
+    const hasWitness = listWitnesses(recovery).some(
+      ({ state, allData, recorded }) =>
+        recorded.some((each) => each === earlier.recovery) ||
         state.lineage?.clusterId === earlier.id ||
-        volume.allData.some(
+        allData.some(
           ({ cluster, damage, flushed }) => cluster === earlier && damage === undefined && flushed.index > 0,
         ),
     );

@@ -1,6 +1,8 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
+
 import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { checkFounder } from "../checkers/founding-is-safe.ts";
 import { checkStart } from "../checkers/frozen-stays-down.ts";
 import type { Host } from "../host.ts";
@@ -14,7 +16,10 @@ type Initial = NonNullable<StartOptions["initial"]>["cluster"];
 export function createProgram(host: Host, process: Process): MemberProgram {
   const { world, volume } = host;
   return {
-    tryStart: (signal) => process.sleep(200, signal),
+    async tryStart(signal) {
+      await process.sleep(200, signal);
+      if (host.has("brokenProgram")) throw new EnvironmentError("job_failed", "cannot run etcd");
+    },
     async start({ initial }) {
       if (process.isAlive) checkStart(host, initial !== undefined);
       const founded = initial?.type === "new" && process.isAlive ? found(host, initial.cluster) : undefined;

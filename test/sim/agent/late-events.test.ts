@@ -1,0 +1,68 @@
+/** Stories in which something happens just after an agent has made its decision. */
+import { expect, test } from "vitest";
+import { checkHealing } from "./checkers/cluster-heals.ts";
+import { changeMember } from "./etcd/log.ts";
+import { story } from "./script.ts";
+
+test(
+  "a machine that has left offers its data if the recovered cluster is lost before it serves",
+  story(
+    async ({ m1, m2, m3, operator, wait, lose, fail, succeed }) => {
+      await operator.leave("m2");
+      await wait(10);
+      await lose(m3);
+      await wait(20);
+      m1.conditions.add("crashLoop");
+      await fail({ gone: ["m3"] });
+      await lose(m1);
+      await wait(20);
+      expect(await succeed({ gone: ["m1"], machines: [m2] })).toContain("m2 will start a new cluster");
+    },
+    { backups: "none" },
+  ),
+);
+
+test(
+  "an emptied machine joins although its copy of a disk has left its name on the original member",
+  story(async ({ world, m2, m3, getLeader, lose }) => {
+    await lose(m3);
+    const leader = getLeader();
+    leader.data.cluster.hasRunCopy = true;
+    leader.propose(changeMember(leader.data.last, m2.member?.id ?? "", { name: "m4" }));
+    await expect(checkHealing(world)).resolves.toBeUndefined();
+  }),
+);
+
+test(
+  "a chosen machine that stops at its commit, and is declared gone, joins the next cluster when it returns",
+  story(async ({ world, m1, getLeader, moveAll, wait, fail, succeed }) => {
+    await moveAll();
+    m1.onStateWritten = ({ founding }) => {
+      if (founding === "install") m1.powerOff();
+    };
+    await fail();
+    m1.onStateWritten = undefined;
+    await succeed({ gone: ["m1"] });
+    const nextId = getLeader().data.cluster.id;
+    const heal = world.network.partition(m1);
+    m1.powerOn();
+    await wait(10);
+    heal();
+    await wait(120);
+    expect(m1.member?.data.cluster.id).toBe(nextId);
+  }),
+);
+
+test(
+  "two members that have swapped addresses get their URLs back while the quorum needs both",
+  story(
+    async ({ world, m2, m3, lose }, first) => {
+      first.hasRunCopy = true;
+      m2.moveTo("m3").powerOn();
+      m3.moveTo("m2").powerOn();
+      await lose(world.host("m4"));
+      await expect(checkHealing(world)).resolves.toBeUndefined();
+    },
+    { size: 4 },
+  ),
+);
