@@ -7,7 +7,6 @@ import { joinWording } from "#agent/member/join-wording.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
 import type { Outcome } from "#agent/supervisor.ts";
 import { UsageError } from "#lib/errors.ts";
-import { useFlagNames } from "#lib/flags/setting-name.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -52,8 +51,6 @@ export const join: Command = defineCommand({
   ],
   wrapsProgram: true,
   async run(values, _args, { afterDashes: argv = [], given }) {
-    // In the build, this command has its own copy of that setting.
-    useFlagNames();
     if (argv.length === 0)
       throw new UsageError("the command is missing: end with `-- etcd` and etcd's flags");
     const etcd = new EtcdCommand({ argv, environment: process.env }, values.discovery);
