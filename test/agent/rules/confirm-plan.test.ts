@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { confirmPlan, createLineage, createOrder, listLeftIds } from "#agent/rules/confirm-plan.ts";
+import { formatExactCommand } from "#agent/rules/recovery-request.ts";
 import {
   DAMAGED,
   listBackups,
@@ -39,6 +40,14 @@ it("an order holds everything that the operator has accepted", () => {
       { ...makeContact(2), instance: "i2" },
     ],
   });
+});
+
+it("a restore is repeated with its backup's own time, and a recovery from a backup stays a recovery", () => {
+  const machines = [makeMachine(1, listBackups(makeBackup(9)))];
+  const request = { gone: [], time: "latest" } as const;
+  const restore = createOrder("5", plan(machines, request), makeSurvey(machines), request);
+  expect(formatExactCommand(restore)).toBe("restore --time 2026-01-31T11:00:00Z");
+  expect(formatExactCommand(order(machines))).toBe("recover");
 });
 
 describe("the chosen machine", () => {

@@ -190,6 +190,11 @@ describe("a plan", () => {
     ]);
   });
 
+  it("takes a cluster's generation only from its own backups", () => {
+    const backups = listBackups(makeBackup(9), makeBackup(5, { clusterId: "c2", generation: 2 }));
+    expect(decide([makeMachine(1, backups)]).clusters).toMatchObject([{ generation: 1 }, { generation: 2 }]);
+  });
+
   it("notes where an unfinished attempt's cluster would have begun", () => {
     expect(decide([makeSurvivor(2, {}, FROZEN)]).clusters).toMatchObject([
       { generation: 1, revision: 100, isFinal: false },
