@@ -6,7 +6,7 @@ import { write } from "#scripts/package/files.ts";
 import { both, findProgram } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
-const PATH = `${join(import.meta.dirname, "../../../bin")}:${process.env["PATH"]}`;
+const PATH = `${join(import.meta.dirname, "../../bin")}:${process.env["PATH"]}`;
 
 /** `|` marks the cursor. */
 const COMPLETED: Readonly<Record<string, string>> = {

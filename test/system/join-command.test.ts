@@ -17,7 +17,7 @@ import {
   startLoner,
   startMember,
 } from "../support/lab/etcd.ts";
-import { eventually } from "../support/lab/eventually.ts";
+import { eventually, onceAccepted } from "../support/lab/eventually.ts";
 import { openLab } from "../support/lab/lab.ts";
 import { namespaces } from "../support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "../support/lab/quorate.ts";
@@ -121,7 +121,7 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   await ctl("auth enable");
   await c.program.stop("SIGKILL");
   // A dry run does not wait for the election that follows if c was the leader.
-  await ctl("--user=root:secret get key");
+  await onceAccepted(/leader changed/, () => ctl("--user=root:secret get key"));
 
   const dry = await startMember(lab, wrapped(plain, url, ...tls, "--dry-run"), { ...options, name: "d" });
   await dry.program.says(/^Decision: .*\bc \(\w+\)/);

@@ -162,9 +162,12 @@ const initialCluster = (seats: readonly Seat[]): string =>
 /** Adds entries without revisions, which the checker of the load would not expect. */
 async function growLog(member: Member): Promise<unknown> {
   const token = await logIn(member, ROOT);
-  return Promise.all(
-    Array.from({ length: WRITERS }, () => post(member, "kv/deleterange", { key: btoa("absent") }, token)),
-  );
+  const append = (): Promise<unknown> =>
+    post(member, "kv/deleterange", { key: btoa("absent") }, token).catch((error: unknown) => {
+      // The load changes permissions all the time. A request that such a change overtakes fails, but is in the log.
+      if (!String(error).includes("revision of auth store is old")) throw error;
+    });
+  return Promise.all(Array.from({ length: WRITERS }, append));
 }
 
 /** Waits until the body of a URL matches. */
