@@ -24,6 +24,9 @@ export interface JoinCommand {
   readonly watchdogMs: number;
 }
 
+/** A healthy member under load can take a good part of a second to answer. */
+export const WATCHDOG_MS_MIN = 3000;
+
 /** Neither reads nor checks the secret, because a member with data starts even if that is wrong. @throws UsageError */
 export function readJoinCommand(
   flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given">,
@@ -34,6 +37,10 @@ export function readJoinCommand(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
   );
   const values: JoinValues = { ...flags.values, ...valuesOf(Object.fromEntries(inherited), etcd.agentFlags) };
+  if (values.watchdog > 0 && values.watchdog < WATCHDOG_MS_MIN)
+    throw new UsageError(`--watchdog ${values.watchdog / 1000}s would kill a member that is only busy`, {
+      advice: `set it to at least ${WATCHDOG_MS_MIN / 1000}s, or to 0s to turn it off`,
+    });
   const tls = discoveryTls(values);
   const config: NodeConfig = {
     ...etcd.config,

@@ -124,7 +124,7 @@ export async function recoverCluster(
 /** The attempt may have backed up the present state, and the same command would then restore the very mistake. */
 function adviseExactCommand(cause: unknown, command: string): unknown {
   if (!isExpected(cause)) return cause;
-  const advice = `${cause.advice}; to repeat this restore, use \`quorate ${command}\`, because a later backup may now hold the state that you want to undo`;
+  const advice = `${cause.advice}; to repeat this restore, use \`quorate ${command}\` with your other flags, because a later backup may now hold the state that you want to undo`;
   const Kind = cause instanceof RefusedError ? RefusedError : EnvironmentError;
   return new Kind(cause.code, cause.problem, { advice, cause });
 }

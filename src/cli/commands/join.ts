@@ -4,7 +4,7 @@ import { Agent } from "#agent/agent.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { joinWording } from "#agent/member/join-wording.ts";
-import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
+import { type JoinCommand, readJoinCommand, WATCHDOG_MS_MIN } from "#agent/member/read-join-command.ts";
 import type { Outcome } from "#agent/supervisor.ts";
 import { UsageError } from "#lib/errors.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
@@ -54,7 +54,7 @@ export const join: Command = defineCommand({
     if (argv.length === 0)
       throw new UsageError("the command is missing: end with `-- etcd` and etcd's flags");
     const etcd = new EtcdCommand({ argv, environment: process.env }, values.discovery);
-    const watchdog = given.has("watchdog") ? values.watchdog : (readWatchdogMs(process.env) ?? 0);
+    const watchdog = given.has("watchdog") ? values.watchdog : readUnitWatchdogMs();
     const command = readJoinCommand({ values: { ...values, watchdog }, given }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
@@ -71,6 +71,11 @@ export const join: Command = defineCommand({
     return outcome.type === "exit" ? outcome.code : fallBack(command, outcome, stopping);
   },
 });
+
+function readUnitWatchdogMs(): number {
+  const unitMs = readWatchdogMs(process.env);
+  return unitMs === undefined ? 0 : Math.max(unitMs, WATCHDOG_MS_MIN);
+}
 
 /** The agent runs for years, and every user of the machine can read its arguments with `ps`. */
 function hideCommandLine(): void {

@@ -17,7 +17,8 @@ Usage: quorate restore --discovery JOIN_URL --time TIME|latest [--yes] [FLAGS]
 
 It works on a healthy cluster as well as on a broken one. It shows a plan, and waits for your consent. Then it stops the
 members, backs up their present state, and starts a new cluster from the newest backup up to TIME. Every later write is
-lost, but no data is deleted. \`quorate backup --from\` lists the backups.
+lost, but no data is deleted. \`quorate backup --from\` lists the backups. If you repeat a restore, give the time
+instead of "latest", because the newest backup is then the one of the state that you wanted to undo.
 
 With --from-cluster, it fills this cluster from the backups of another one. It only reads those backups, and never
 contacts that cluster or its discovery service.

@@ -16,6 +16,7 @@ import {
   type MergedGroups,
   withoutVariable,
 } from "#lib/flags/flags.ts";
+import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { nextLine } from "#tools/ctl/input.ts";
 import { printNote } from "./command.ts";
@@ -53,6 +54,7 @@ export async function runRecovery(
   values: Values,
   choice: Omit<RecoveryRequest, "gone" | "size" | "report">,
 ): Promise<number> {
+  exitOnOutputError();
   const { signal } = new AbortController();
   setMaxListeners(0, signal);
   let driver: string | undefined;

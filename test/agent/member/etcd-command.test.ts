@@ -141,3 +141,8 @@ test("a file may tell a machine to wait, and etcd never sees that value", () => 
   const [, flag = ""] = etcd.forRestart(folder).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
 });
+
+test("join rejects a watchdog that is too short for a busy member", () => {
+  expect(() => readJoin(command("etcd"), "--watchdog=30ms")).toThrow("--watchdog 0.03s would kill");
+  expect(readJoin(command("etcd"), "--watchdog=3s").watchdogMs).toBe(3000);
+});
