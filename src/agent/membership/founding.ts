@@ -138,7 +138,9 @@ export class Founding {
       return awaitReport("the token has no founders");
     const count = `${registrations.length} of ${descriptor.size} founders have registered`;
     const outside = this.#outsideWindow(descriptor);
-    if (outside === undefined && this.#excluded !== undefined) return awaitReport(this.#excluded);
+    // The window binds only founders. Any other machine stays, because a recovery may need its answer or its backups.
+    if (this.#excluded !== undefined)
+      return awaitReport(outside === undefined ? this.#excluded : `${outside}, ${this.#excluded}`);
     if (outside === undefined && isListed)
       return { type: "wait", reason: `${count}: ${namesOf(registrations)}` };
     // The token has just been completed, or the service has lost registrations.
@@ -230,7 +232,8 @@ export class Founding {
     return new RefusedError(
       "founding_ended",
       `${outside}, and only ${count}; for a new cluster, get a new join URL with \`quorate new --signed\`; ` +
-        "if the cluster runs, report it with `quorate adopt --discovery JOIN_URL --endpoints …`",
+        "if the cluster runs, report it with `quorate adopt --discovery JOIN_URL --endpoints …`; " +
+        "if it is down, add --join-only here, and run `quorate recover`",
     );
   }
 

@@ -107,7 +107,11 @@ test.for<[string, Answer, RegExp]>([
     { descriptor: descriptor(2), registrations: [registration("b", undefined, new TokenKey())] },
     /signed with the key of another token/,
   ],
-  ["an ended window", { descriptor: descriptor(1, start - 2 * DAY) }, /founding window ended.*new --signed/],
+  [
+    "an ended window",
+    { descriptor: descriptor(1, start - 2 * DAY) },
+    /founding window ended.*new --signed.*--join-only/,
+  ],
   [
     "a clock that is ahead",
     { descriptor: descriptor(1, start - DAY - 1), headers: yesterday },
@@ -128,6 +132,7 @@ test.for<[string, Answer, RegExp]>([
 
 test.for<[string, Answer, Parameters<typeof machine>[1]]>([
   ["--join-only", { descriptor: descriptor(1) }, { joinOnly: true }],
+  ["--join-only after the window", { descriptor: descriptor(1, start - 2 * DAY) }, { joinOnly: true }],
   ["a predecessor's registration", { descriptor: descriptor(1), registrations: [registration("a")] }, {}],
   ["an adopted token", { descriptor: descriptor(1, start, 0) }, {}],
   [
@@ -143,6 +148,14 @@ test.for<[string, Answer, Parameters<typeof machine>[1]]>([
   });
   expect(await founding.begin()).toMatchObject({ type: "join", report: { clusterId: "c1" } });
   expect(seen.posts).toEqual([]);
+});
+
+test("a spare machine keeps waiting if the service forgets the founders after the window", async () => {
+  const { founding } = machine((nowMs) => ({
+    descriptor: descriptor(1, start - 2 * DAY),
+    registrations: nowMs === 1 ? [registration("b")] : [],
+  }));
+  await expect(founding.begin()).rejects.toThrow("still waiting");
 });
 
 test("a report lets a machine join, whatever the window and the clock say", async () => {

@@ -16,6 +16,8 @@ test.for([
   ["the chosen machine can store neither its freeze nor its abort", 1019318],
   ["a learner is promoted after it has swapped addresses with a voter", 1046996],
   ["a founder swaps addresses with the leader before its first quorum", 2001809],
+  ["the registry has forgotten the founding, and an emptied machine has the only backups", 5001547],
+  ["the registry has forgotten the founding, and the chosen machine is emptied", 5018398],
 ] as const)("a cluster heals if %s", async ([, seed]) => {
   expect((await runAgentSeed(seed)).failure).toBeUndefined();
 });

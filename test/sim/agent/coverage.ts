@@ -108,7 +108,6 @@ export const AGENT_STATES = [
   "excused promotion: swapped address",
   "end: healed",
   "end: no data left",
-  "end: only backups left, and the token is unusable",
   "end: two copies of a member diverged",
 ] as const;
 export type AgentState = (typeof AGENT_STATES)[number];

@@ -37,6 +37,7 @@ export function repairMachines({ hosts }: World): void {
     const twin = host.member && hosts.find((other) => other !== host && other.member?.id === host.member?.id);
     twin?.powerOff().powerOn();
     if (twin !== undefined || rejection === "id_taken" || rejection === "token_unused") host.wipe().powerOn();
+    else if (rejection === "founding_ended") flags.joinOnly = true;
     else if (rejection !== undefined) flags.rejoin = true;
   }
 }

@@ -17,9 +17,6 @@ export async function checkHealing(world: World): Promise<void> {
       return world.reach("end: healed");
     if (!hasData(world) && time.now > world.settings.foundingWindowMs)
       return world.reach("end: no data left");
-    // The advice is to get a new token, which is beyond this world.
-    if (world.hosts.every(({ rejection }) => rejection === "founding_ended"))
-      return world.reach("end: only backups left, and the token is unusable");
     world.note(`not healthy: ${findIllness(world)}`);
     const { leaders } = world;
     const [leader] = leaders;
