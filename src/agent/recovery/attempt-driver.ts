@@ -211,7 +211,7 @@ export class AttemptDriver {
       withAdvice(
         send(this.#network.connect(isSelf(machine) ? SELF : machine.address, signal)),
         `cannot freeze ${machine.name}`,
-        `${AGAIN}; if that machine keeps failing, stop \`quorate join\` there first`,
+        `repair that machine, for example by freeing disk space, and ${AGAIN}; if it keeps failing, stop \`quorate join\` there first`,
       );
     const freeze = (machine: AnsweringMachine): Promise<void> =>
       call(machine, (agent) => agent.freeze(this.attempt));

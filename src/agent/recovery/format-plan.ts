@@ -115,7 +115,7 @@ function describeData(
 export function listWarnings(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
-  { origin }: RecoveryRequest,
+  { origin, time }: RecoveryRequest,
   report: Report | undefined,
   now: number,
 ): readonly string[] {
@@ -127,7 +127,15 @@ export function listWarnings(
         ]),
     ...(backups?.problem === undefined ? [] : [`${name} ${backups.problem}.`]),
   ]);
-  if (report === undefined || (decision.type === "plan" && decision.isLossless)) return warnings;
+  if (decision.type === "plan" && decision.isLossless) return warnings;
+  const damaged = machines.filter(
+    ({ data, lineage }) => data?.damage !== undefined && !isReplaced(lineage, data.clusterId),
+  );
+  if (decision.type === "plan" && time === undefined && damaged.length > 0)
+    warnings.push(
+      `The damaged data of ${joinNames(damaged.map(({ name }) => name))} may hold newer writes. If you can repair it, for example by mounting a missing disk, do that and restart \`quorate join\` there first.`,
+    );
+  if (report === undefined) return warnings;
   const { health, lastBackup, members } = report;
   const author = members.find(({ id }) => id === health?.by)?.name ?? "A member";
   if (

@@ -114,7 +114,7 @@ function judge(
       type: "no-answer",
       problem: "no agent has answered",
       advice:
-        "start `quorate join` on the machines; if it runs, name them with --machine, or run this command on one of them",
+        "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
     };
   if (choice.type !== "source") return choice;
 

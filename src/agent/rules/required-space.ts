@@ -8,6 +8,8 @@ const LOG_BYTES = 128_000_000;
  * that export and the new database. The third allows for SQLite's own log, and for the two formats' different sizes.
  */
 const COPIES = 3;
+/** For a source whose size is unknown, such as a member that is down because its disk is full. */
+const SPACE_BYTES_MIN = 1_000_000;
 
 export interface DiskSpace {
   readonly folder: "data directory" | "--wal-dir";
@@ -20,7 +22,10 @@ export function findShortage(
   { freeBytes, freeWalBytes }: Pick<MachineStatus, "freeBytes" | "freeWalBytes">,
   sourceBytes: number,
 ): DiskSpace | undefined {
-  const requiredBytes = COPIES * sourceBytes + (freeWalBytes === undefined ? LOG_BYTES : 0);
+  const requiredBytes = Math.max(
+    COPIES * sourceBytes + (freeWalBytes === undefined ? LOG_BYTES : 0),
+    SPACE_BYTES_MIN,
+  );
   if (freeBytes < requiredBytes) return { folder: "data directory", requiredBytes, freeBytes };
   if (freeWalBytes === undefined || freeWalBytes >= LOG_BYTES) return undefined;
   return { folder: "--wal-dir", requiredBytes: LOG_BYTES, freeBytes: freeWalBytes };

@@ -165,3 +165,10 @@ describe("a plan warns", () => {
     expect(warn(machines, { lastBackup: NOW }, OTHER_CLUSTER)).toEqual([]);
   });
 });
+
+it("warns that damaged data may be newer than the backup that a recovery falls back to", () => {
+  const machines = [1, 2, 3].map((number) => makeSurvivor(number, DAMAGED, BACKUP));
+  expect(listWarnings(decide(machines), makeSurvey(machines), { gone: [] }, undefined, NOW)).toEqual([
+    expect.stringContaining("The damaged data of m1, m2 and m3 may hold newer writes"),
+  ]);
+});

@@ -447,6 +447,7 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     ["wrong-clock", { clockAheadMs: 60_000 }, / 1 minute ahead/],
     ["wrong-clock", { clockAheadMs: -900_000 }, / 15 minutes behind/],
     ["low-disk", { freeBytes: 128_002_999 }, /128 MB/],
+    ["low-disk", { ...WAITING, data: undefined, freeBytes: 0, freeWalBytes: 1e9 }, /data directory/],
     ["left", { ...WAITING, data: createData(4, { state: "left" }) }, /stop/],
     ["removed", { ...WAITING, data: createData(4, { state: "removed" }) }, /--rejoin/],
     ["other-cluster", { ...WAITING, data: createData(3, { clusterId: "c9" }) }, /c9/],

@@ -44,7 +44,7 @@ function checkAnswers({ machines, failures }: ClusterView): StatusFinding | unde
       : `no agent has answered (${answers.join("; ")})`,
     isRejected
       ? CERTIFICATE_ADVICE
-      : "start `quorate join` on the machines; if it runs, name them with --machine, or run this command on one of them",
+      : "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
   );
 }
 

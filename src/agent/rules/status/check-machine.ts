@@ -149,7 +149,7 @@ function checkDisk(machine: AnsweringMachine): StatusFinding | undefined {
   const { folder, freeBytes, requiredBytes } = shortage;
   return createFinding(
     "low-disk",
-    `${machine.name} has ${humanBytes(freeBytes)} of free space, and a recovery would need ${humanBytes(requiredBytes)}`,
+    `${machine.name} has ${humanBytes(freeBytes)} of free space, and a recovery would need at least ${humanBytes(requiredBytes)}`,
     `free some space on the disk of its ${folder}, or enlarge the disk`,
   );
 }
