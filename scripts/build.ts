@@ -20,6 +20,8 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/agent/backup/s3-destination.ts";
+/** They also share these libraries, which the service, the node and the commands would otherwise each contain. */
+const CERTIFICATE_LIBRARIES = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "acme-client"];
 const THREADS = globSync("src/{agent,discovery,node}/**/*-thread.ts", { cwd: root });
 /** A program of its own, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";
@@ -41,7 +43,8 @@ const UNUSED_MODULES = { "./crypto/forge": false } as const;
 
 /** @param shared Source files to import from their own bundles. */
 function bundle(input: string, shared: readonly string[] = []): BuildOptions {
-  const paths = Object.fromEntries(shared.map((file) => [join(root, file), `./${parse(file).name}.js`]));
+  const modules = [...shared.map((file) => join(root, file)), ...CERTIFICATE_LIBRARIES];
+  const paths = Object.fromEntries(modules.map((id) => [id, `./${parse(id).name}.js`]));
   return {
     cwd: root,
     input,
@@ -78,6 +81,13 @@ const s3: BuildOptions = {
   output: { ...bundle(S3).output, codeSplitting: false, minify: true },
 };
 
+const certificateLibraries: BuildOptions = {
+  ...bundle(MAIN),
+  input: Object.fromEntries(CERTIFICATE_LIBRARIES.map((name) => [parse(name).name, name])),
+  external: [],
+  output: { ...bundle(MAIN).output, minify: true },
+};
+
 /** Oxc needs no type checker, so it is fast. In return, the files with public types must annotate their exports. */
 const declarations: BuildOptions = {
   cwd: root,
@@ -96,6 +106,7 @@ const bundles = await build([
   ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
   ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
   s3,
+  certificateLibraries,
   api,
 ]);
 
