@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { runHere } from "#test/cli/support/run-here.ts";
 import { runCtl } from "#tools/ctl/ctl.ts";
 import { Lease } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
@@ -97,3 +98,12 @@ test("ctl reports a misspelt variable, but not a known one", async () => {
     "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?",
   ]);
 });
+
+test.for(["user list", "user add root --no-password", "role list", "lease list"])(
+  "`%s` gives up after --command-timeout if no member answers",
+  async (line) => {
+    const flags = ["--endpoints=127.0.0.1:1", "--command-timeout=50ms"];
+    const { stderr } = await runHere(["ctl", ...line.split(" "), ...flags]);
+    expect(stderr).toContain("context deadline exceeded");
+  },
+);

@@ -16,7 +16,6 @@ import { write } from "../output.ts";
 import { bytesField, type FieldLine, field, header, idField } from "../printers/fields.ts";
 import { confirmation, responseFormats } from "../printers/formats.ts";
 import { base64, list, withHeader } from "../printers/json.ts";
-import { NO_TIMEOUT } from "../session.ts";
 
 const hex = (id: bigint): string => id.toString(16).padStart(16, "0");
 
@@ -82,7 +81,7 @@ export const leaseTimeToLive = command({
       ],
     });
     await session
-      .callAndPrint(Lease.LeaseTimeToLive, { id: leaseId(given), keys: flags.keys }, formats, NO_TIMEOUT)
+      .callAndPrint(Lease.LeaseTimeToLive, { id: leaseId(given), keys: flags.keys }, formats)
       .catch(failWith(ExitCode.badConnection));
   },
 });
@@ -96,7 +95,7 @@ const LEASES = responseFormats(Lease.LeaseLeases, {
 export const leaseList = command({
   usage: "list",
   run: (session) =>
-    session.callAndPrint(Lease.LeaseLeases, {}, LEASES, NO_TIMEOUT).catch(failWith(ExitCode.badConnection)),
+    session.callAndPrint(Lease.LeaseLeases, {}, LEASES).catch(failWith(ExitCode.badConnection)),
 });
 
 /** Each renewal is a call of its own, which the client retries at another member or with a new auth token. */
@@ -117,7 +116,7 @@ export const leaseKeepAlive = command({
     const id = leaseId(singleArgument(args, "lease keep-alive command needs lease ID as argument"));
     for (let expiresAt = Number.POSITIVE_INFINITY; Date.now() < expiresAt; ) {
       const response = await session
-        .call(RENEW, { id }, NO_TIMEOUT)
+        .call(RENEW, { id })
         .catch((error: unknown) => (canReopen(error) ? undefined : failWith(ExitCode.badConnection)(error)));
       if (response === undefined) await sleep(RETRY_MS);
       else if (response.ttl <= 0) break;

@@ -11,7 +11,7 @@ import { permissionRange, RANGE_FLAGS } from "../key-range.ts";
 import { bytesField, field, header } from "../printers/fields.ts";
 import { confirmation, responseFormats } from "../printers/formats.ts";
 import { printsAs36 } from "../printers/output-style.ts";
-import { NO_TIMEOUT, type Session } from "../session.ts";
+import type { Session } from "../session.ts";
 
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 
@@ -19,12 +19,7 @@ export const roleAdd = command({
   usage: "add <role name>",
   async run(session, args) {
     const role = singleArgument(args, "role add command requires role name as its argument");
-    await session.callAndPrint(
-      Auth.RoleAdd,
-      { name: role },
-      confirmation(`Role ${role} created`),
-      NO_TIMEOUT,
-    );
+    await session.callAndPrint(Auth.RoleAdd, { name: role }, confirmation(`Role ${role} created`));
   },
 });
 
@@ -32,7 +27,7 @@ export const roleDelete = command({
   usage: "delete <role name>",
   async run(session, args) {
     const role = singleArgument(args, "role delete command requires role name as its argument");
-    await session.callAndPrint(Auth.RoleDelete, { role }, confirmation(`Role ${role} deleted`), NO_TIMEOUT);
+    await session.callAndPrint(Auth.RoleDelete, { role }, confirmation(`Role ${role} deleted`));
   },
 });
 
@@ -56,7 +51,7 @@ export const roleList = command({
   usage: "list",
   async run(session, args) {
     if (args.length > 0) refuse("role list command requires no arguments");
-    await session.callAndPrint(Auth.RoleList, {}, ROLES, NO_TIMEOUT);
+    await session.callAndPrint(Auth.RoleList, {}, ROLES);
   },
 });
 
@@ -72,7 +67,7 @@ export const roleGrantPermission = command({
     if (permType === undefined) refuse(`invalid permission type: ${type}`, "read, write or readwrite");
     const perm = { permType, ...permissionRange(keys, flags) };
     const formats = confirmation(`Role ${role} updated`);
-    await session.callAndPrint(Auth.RoleGrantPermission, { name: role, perm }, formats, NO_TIMEOUT);
+    await session.callAndPrint(Auth.RoleGrantPermission, { name: role, perm }, formats);
   },
 });
 
@@ -87,7 +82,7 @@ export const roleRevokePermission = command({
     const range = permissionRange(keys, flags);
     const what = range.rangeEnd.length === 0 ? `key ${key}` : `range ${rangeText(key, range.rangeEnd)}`;
     const formats = confirmation(`Permission of ${what} is revoked from role ${role}`);
-    await session.callAndPrint(Auth.RoleRevokePermission, { role, ...range }, formats, NO_TIMEOUT);
+    await session.callAndPrint(Auth.RoleRevokePermission, { role, ...range }, formats);
   },
 });
 
@@ -110,7 +105,7 @@ export async function showRole(session: Session, role: string): Promise<void> {
       ]),
     ],
   });
-  await session.callAndPrint(Auth.RoleGet, { role }, formats, NO_TIMEOUT);
+  await session.callAndPrint(Auth.RoleGet, { role }, formats);
 }
 
 function permissions(all: readonly Permission[], type: PermissionType): string {

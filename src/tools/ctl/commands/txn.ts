@@ -11,7 +11,6 @@ import { ExitCode, Failure, refuse } from "../exit.ts";
 import { inputLines } from "../input.ts";
 import { write } from "../output.ts";
 import { TXN } from "../printers/keys.ts";
-import { NO_TIMEOUT } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 import { DEL_FLAGS, delRequest } from "./del.ts";
 import { GET_FLAGS, getRequest } from "./get.ts";
@@ -40,7 +39,7 @@ export const txn = command({
     prompt("failure requests (get, put, del):");
     const failure = await untilEmpty(lines, readOperation);
     await lines.return();
-    await session.callAndPrint(KV.Txn, { compare, success, failure }, TXN, NO_TIMEOUT);
+    await session.callAndPrint(KV.Txn, { compare, success, failure }, TXN);
   },
 });
 

@@ -12,7 +12,6 @@ import { refuse, singleArgument } from "../exit.ts";
 import { nextLine, promptPassword, readCredentials } from "../input.ts";
 import { write } from "../output.ts";
 import { confirmation, responseFormats } from "../printers/formats.ts";
-import { NO_TIMEOUT } from "../session.ts";
 import { showRole } from "./role.ts";
 
 const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);
@@ -32,7 +31,7 @@ export const userAdd = command({
         : await readCredentials(name, () => passwordOf(name, interactive));
     if (user === "" && name !== "") refuse("empty user name is not allowed");
     const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
-    await session.callAndPrint(Auth.UserAdd, request, confirmation(`User ${user} created`), NO_TIMEOUT);
+    await session.callAndPrint(Auth.UserAdd, request, confirmation(`User ${user} created`));
   },
 });
 
@@ -40,12 +39,7 @@ export const userDelete = command({
   usage: "delete <user name>",
   async run(session, args) {
     const user = singleArgument(args, "user delete command requires user name as its argument");
-    await session.callAndPrint(
-      Auth.UserDelete,
-      { name: user },
-      confirmation(`User ${user} deleted`),
-      NO_TIMEOUT,
-    );
+    await session.callAndPrint(Auth.UserDelete, { name: user }, confirmation(`User ${user} deleted`));
   },
 });
 
@@ -54,7 +48,7 @@ export const userGet = command({
   flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
     const user = singleArgument(args, "user get command requires user name as its argument");
-    const response = await session.call(Auth.UserGet, { name: user }, NO_TIMEOUT);
+    const response = await session.call(Auth.UserGet, { name: user });
     if (!detail) {
       const simple = (): string =>
         `User: ${user}\nRoles:${response.roles.map((role) => ` ${role}`).join("")}\n`;
@@ -74,7 +68,7 @@ export const userList = command({
   async run(session, args) {
     if (args.length > 0) refuse("user list command requires no arguments");
     const simple = ({ users }: AuthUserListResponse): string => users.map((user) => `${user}\n`).join("");
-    await session.callAndPrint(Auth.UserList, {}, { simple }, NO_TIMEOUT);
+    await session.callAndPrint(Auth.UserList, {}, { simple });
   },
 });
 
@@ -85,12 +79,7 @@ export const userPasswd = command({
     const name = singleArgument(args, "user passwd command requires user name as its argument");
     const password = await passwordOf(name, interactive);
     const request = newAuthUserChangePasswordRequest({ name, password });
-    await session.callAndPrint(
-      Auth.UserChangePassword,
-      request,
-      confirmation("Password updated"),
-      NO_TIMEOUT,
-    );
+    await session.callAndPrint(Auth.UserChangePassword, request, confirmation("Password updated"));
   },
 });
 
@@ -100,7 +89,7 @@ export const userGrantRole = command({
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is granted to user ${user}`);
-    await session.callAndPrint(Auth.UserGrantRole, { user, role }, formats, NO_TIMEOUT);
+    await session.callAndPrint(Auth.UserGrantRole, { user, role }, formats);
   },
 });
 
@@ -110,7 +99,7 @@ export const userRevokeRole = command({
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is revoked from user ${user}`);
-    await session.callAndPrint(Auth.UserRevokeRole, { name: user, role }, formats, NO_TIMEOUT);
+    await session.callAndPrint(Auth.UserRevokeRole, { name: user, role }, formats);
   },
 });
 
