@@ -18,7 +18,7 @@ const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test
  */
 const ALONE = [
   "test/system/{attacks,browser}/*.test.ts",
-  "test/system/documents/{server,workstation}.test.ts",
+  "test/system/documents/{machines,server,workstation}.test.ts",
   "test/system/fresh-clone.test.ts",
 ];
 

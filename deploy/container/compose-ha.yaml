@@ -2,6 +2,7 @@
 #   docker build -f deploy/container/Dockerfile -t quorate .
 #   DISCOVERY_PEM=/path/to/discovery.pem docker compose -f deploy/container/compose-ha.yaml up
 # `quorate docs discovery/high-availability` shows how to create discovery.pem. Any front end and any member may fail, but not the host.
+# TLS ends at HAProxy. Traffic to the front ends and to the store is unencrypted, so keep other containers off their network.
 name: quorate-ha
 
 x-store: &store

@@ -1,6 +1,7 @@
 # The discovery service and three members that bootstrap through it. From the root of a clone:
 #   docker compose -f deploy/container/compose.yaml up --build
 # Then: docker compose -f deploy/container/compose.yaml exec infra0 quorate ctl endpoint status --cluster -w table
+# This is a demo with an open token: all traffic is unencrypted, and anybody who reaches a member has full access.
 name: quorate
 
 x-member: &member

@@ -1,4 +1,5 @@
 # A cluster of three members that find each other by the SRV records of a headless service. It needs no discovery service.
+# Its traffic is unencrypted, and only the network policy limits access. The variants in replace/ and tls/ use mutual TLS.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,6 @@
 # The discovery service with its registry on a volume. It has one pod, because the registry is a single file.
 # The folder ha has the highly available service.
+# It serves unencrypted HTTP, so put an ingress with TLS in front of it for clients outside Kubernetes.
 apiVersion: v1
 kind: Service
 metadata:

@@ -10,11 +10,16 @@ scrape_configs:
   - job_name: etcd
     static_configs:
       - targets: ["10.0.1.10:2379", "10.0.1.11:2379", "10.0.1.12:2379"]
-    # If members require certificates: scheme: https, tls_config: {ca_file: …, cert_file: …, key_file: …}
+    # Members with a join URL require a certificate: quorate credentials --dir /etc/prometheus/etcd
+    # scheme: https
+    # tls_config:
+    #   ca_file: /etc/prometheus/etcd/ca.pem
+    #   cert_file: /etc/prometheus/etcd/cert.pem
+    #   key_file: /etc/prometheus/etcd/key.pem
   # Alternatively, find a token's members through quorate's DNS. `curl "$URL?domain"` prints DOMAIN.
   # - job_name: etcd
   #   dns_sd_configs:
-  #     - names: ["_etcd-client._tcp.DOMAIN"]
+  #     - names: ["_etcd-client._tcp.DOMAIN"] # with TLS: _etcd-client-ssl._tcp.DOMAIN
 
   # With --store etcd, list every front end instead of the load balancer.
   # With --public, scrape 127.0.0.1:8087, or send an admin key: scheme: https, authorization: {credentials_file: …}

@@ -3,27 +3,33 @@ import { setMaxListeners } from "node:events";
 import { messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
+import { prepareMachine } from "./defaults/prepare-machine.ts";
 import { explainJoin } from "./explain-join.ts";
 import { keepBackingUp } from "./jobs/keep-backing-up.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import { resolveProgram } from "./member/process/spawn-member.ts";
 import { withAgentLock } from "./member/process/with-agent-lock.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
+import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 import { type Outcome, Supervisor } from "./supervisor.ts";
-import { openToken, withPipedSecret } from "./token/open-token.ts";
+import { openToken } from "./token/open-token.ts";
 import { createUpkeep } from "./upkeep/create-upkeep.ts";
 
 export class Agent {
-  readonly #command: JoinCommand;
+  #command: JoinCommand;
   readonly #logger: Logger;
-  readonly #program: ChildProgram;
+  #program: ChildProgram;
 
   constructor(command: JoinCommand, logger: Logger) {
-    const { settings } = command;
-    this.#command = { ...command, settings: { ...settings, token: withPipedSecret(settings.token) } };
+    this.#command = command.hasJoinUrl ? { ...command, settings: pinToken(command.settings) } : command;
     this.#logger = logger;
     this.#program = new ChildProgram(this.#command, logger);
+  }
+
+  /** Once `run` has begun to supervise, it includes the machine's defaults. */
+  get command(): JoinCommand {
+    return this.#command;
   }
 
   /** Runs until the member exits, the cluster turns out to be full, or `stopping` aborts. @throws RefusedError, EnvironmentError */
@@ -36,8 +42,9 @@ export class Agent {
     resolveProgram(etcd.memberSettings.argv[0] ?? "");
     if (hasJoinUrl) checkFirstStart(settings, signal);
     try {
+      if (hasJoinUrl) return await this.#runWithJoinUrl(signal);
       return await withAgentLock(config.dataDir, logger, () =>
-        hasJoinUrl ? this.#supervise(signal) : runBootstrapOnly({ config, logger, signal }, this.#program),
+        runBootstrapOnly({ config, logger, signal }, this.#program),
       );
     } catch (error) {
       if (stopping.aborted) return { type: "exit", code: 0 };
@@ -53,7 +60,8 @@ export class Agent {
     const { config, settings, hasJoinUrl } = this.#command;
     const { signal } = new AbortController();
     if (!hasJoinUrl) return explainBootstrapOnly({ config, logger: this.#logger, signal });
-    const { lines } = await explainJoin(this.#command, this.#logger);
+    const { lines: decision, chosen = {} } = await explainJoin(this.#command, this.#logger);
+    const lines = [...decision, ...Object.entries(chosen).map(([setting, value]) => `${setting}: ${value}`)];
     try {
       openToken(settings.token, signal);
       return lines;
@@ -65,6 +73,18 @@ export class Agent {
   /** Sends a signal to the member. @returns false if no member runs. */
   forward(signal: NodeJS.Signals): boolean {
     return this.#program.forward(signal);
+  }
+
+  async #runWithJoinUrl(signal: AbortSignal): Promise<Outcome> {
+    const logger = this.#logger;
+    const { command, chosen, issue } = await prepareMachine(this.#command, { logger, signal, isDry: false });
+    this.#command = command;
+    this.#program = new ChildProgram(command, logger);
+    if (chosen !== undefined) logger.info("chose this machine's settings", chosen);
+    return withAgentLock(command.config.dataDir, logger, async () => {
+      await issue();
+      return this.#supervise(signal);
+    });
   }
 
   async #supervise(signal: AbortSignal): Promise<Outcome> {

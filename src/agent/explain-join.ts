@@ -1,24 +1,42 @@
 /** The dry run on a real machine, for `quorate join --dry-run` and doctor. */
 import { setMaxListeners } from "node:events";
 import type { Logger } from "#lib/log/logger.ts";
+import { type PreparedMachine, prepareMachine } from "./defaults/prepare-machine.ts";
 import { type Explanation, explainStart } from "./explain-start.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
+import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 
-/** Says what a start with a join URL would do. It writes nothing, takes no lock and opens no port. */
-export async function explainJoin(command: JoinCommand, logger: Logger): Promise<Explanation> {
-  const { settings } = command;
+/** Says what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port. */
+export async function explainJoin(
+  given: JoinCommand,
+  logger: Logger,
+): Promise<Explanation & Pick<PreparedMachine, "chosen">> {
+  const settings = pinToken(given.settings);
   const ended = new AbortController();
   const { signal } = ended;
   setMaxListeners(0, signal);
   checkFirstStart(settings, signal);
+  try {
+    const { command, chosen, issue } = await prepareMachine(
+      { ...given, settings },
+      { logger, signal, isDry: true },
+    );
+    await issue();
+    return { ...(await explain(command, logger, signal)), chosen };
+  } finally {
+    ended.abort();
+  }
+}
+
+async function explain(command: JoinCommand, logger: Logger, signal: AbortSignal): Promise<Explanation> {
+  const { settings } = command;
   const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
     return await explainStart(machine, token, signal);
   } finally {
-    ended.abort();
     await port.close();
   }
 }

@@ -1,9 +1,11 @@
 /** Says what a start would do and why, for `quorate join --dry-run` and doctor. It follows the supervisor's table, and changes nothing. */
+
 import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { checkRestart } from "./membership/check-restart.ts";
-import { AS_PROXY, openTarget, toNewcomer } from "./membership/join-cluster.ts";
+import { NewcomerChecks } from "./membership/checks/newcomer-checks.ts";
+import { AS_PROXY, listMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
 import { POLL_MS, Replacement } from "./membership/replacement.ts";
 import type { Machine } from "./ports/machine.ts";
@@ -75,19 +77,29 @@ async function explain(
 }
 
 async function explainJoin(
-  { machine, askAgent }: LocalMachine,
+  local: LocalMachine,
   target: JoinTarget,
   signal: AbortSignal,
 ): Promise<Explanation> {
-  if (machine.policy.isProxy) return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
+  const { machine, askAgent } = local;
+  const network = machine.openMembers(askAgent, signal);
+  const checks = new NewcomerChecks(local, network, signal);
+  if (machine.policy.isProxy) {
+    await checks.checkProxy(listMembers(target));
+    return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
+  }
   const clock = machine.clock(signal);
-  const cluster = openTarget(machine.openMembers(askAgent, signal), () => target);
+  const cluster = openTarget(network, () => target);
   const seen = await closing(cluster, signal, async () => {
     const replacement = new Replacement(cluster, clock, machine.logger);
     await replacement.observe();
     await clock.sleep(POLL_MS);
     return replacement.observe();
+  }).catch(async (error: unknown) => {
+    await checks.diagnose(listMembers(target));
+    throw error;
   });
+  await checks.checkSettings(seen);
   const newcomer = toNewcomer(machine, target.size);
   const decision = decideJoin({ ...newcomer, replaceAfterMs: 0 }, seen, false);
   const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };

@@ -1,7 +1,7 @@
 /** Builds the supervisor's ports from an agent's settings. */
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { tokenIn } from "#client/http/token-url.ts";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -11,11 +11,12 @@ import { AgentPort } from "./api/agent-port.ts";
 import { MachineDisk } from "./jobs/machine-disk.ts";
 import { agentFolder } from "./member/agent-folder.ts";
 import type { AgentSettings } from "./member/agent-settings.ts";
+import { readProtection } from "./membership/checks/read-protection.ts";
 import { openMemberNetwork } from "./membership/member-network.ts";
 import type { Machine } from "./ports/machine.ts";
 import type { MemberProgram } from "./ports/member-program.ts";
 import { clockUntil } from "./support/clock-until.ts";
-import { openToken, readTokenKey } from "./token/open-token.ts";
+import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
 import { reportMemory } from "./token/report-memory.ts";
 import { TokenReader } from "./token/token-reader.ts";
 
@@ -34,7 +35,7 @@ export function createMachine(
 ): { machine: Machine; port: AgentPort } {
   const { name, advertisePeerUrls: peerUrls, dataDir, walDir, quotaBytes } = settings.member;
   const openKey = (): TokenKey => readTokenKey(settings.token);
-  const token = tokenIn(settings.token.url);
+  const token = settings.token.name ?? "";
   const backupTo = settings.backup.to;
   const port = new AgentPort({ settings, openKey, logger });
   const machine: Machine = {
@@ -42,10 +43,11 @@ export function createMachine(
       return { name, peerUrls, agentPort: port.port };
     },
     policy: settings.policy,
+    protection: readProtection(settings.member, settings.allowsLessProtection),
     instance: randomBytes(8).toString("hex"),
     version: VERSION,
     logger,
-    disk: new MachineDisk({ dataDir, walDir, quotaBytes, peerUrls, token, backupTo, openKey, logger }),
+    disk: new MachineDisk({ dataDir, walDir, quotaBytes, token, backupTo, openKey, logger }),
     member,
     agents: port.network,
     openMembers: (askAgent, signal) => openMemberNetwork(settings, askAgent, signal),
@@ -55,16 +57,18 @@ export function createMachine(
 }
 
 export function createTokenReader(
-  { token, member }: AgentSettings,
+  { token, member }: Pick<AgentSettings, "token" | "member">,
   signal: AbortSignal,
-  options?: { isReadOnly: boolean },
+  options?: Parameters<typeof reportMemory>[2],
 ): TokenReader {
-  const name = tokenIn(token.url);
+  const name = token.name ?? "";
   const memory = reportMemory(name, agentFolder(member.dataDir), options);
+  const previous = toPreviousSettings(token);
   return new TokenReader(
     name,
     () => openToken(token, signal),
     memory,
     () => performance.now(),
+    previous && createTokenReader({ token: previous, member }, signal, { ...options, isPrevious: true }),
   );
 }

@@ -9,10 +9,11 @@ import { must } from "#lib/assert.ts";
 import { isExpected, RefusedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { checkRestart } from "./membership/check-restart.ts";
+import { callBack } from "./membership/checks/call-back.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
 import { joinCluster, type Start } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
-import type { AgentApi, InspectionQuery } from "./ports/agent-api.ts";
+import type { AgentApi, CallBackRequest, CallBackResult, InspectionQuery } from "./ports/agent-api.ts";
 import type { Machine } from "./ports/machine.ts";
 import type { MemberExit } from "./ports/member-program.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
@@ -124,6 +125,10 @@ export class Supervisor implements AgentApi {
     return Promise.resolve(this.#greeter.answer(greeting));
   }
 
+  callBack(caller: CallBackRequest): Promise<CallBackResult> {
+    return callBack(this.#machine.agents, caller, this.#life.signal);
+  }
+
   async freeze(attempt: Attempt): Promise<void> {
     const { store } = this.#local;
     const { signal } = this.#stopping;
@@ -162,7 +167,8 @@ export class Supervisor implements AgentApi {
     const { contact, disk, logger } = this.#machine;
     if (store.current.founding === "install") return;
     // An emptied machine with another join URL owes nothing to its former cluster.
-    const isReused = data === undefined && (store.current.token ?? token.name) !== token.name;
+    const isReused =
+      data === undefined && store.current.token !== undefined && !token.continues(store.current);
     store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
     try {
       disk.discard();
@@ -337,9 +343,10 @@ export class Supervisor implements AgentApi {
     }
     local.store.remember((state) => ({
       ...state,
-      token: local.token.name,
+      token: local.token.name || undefined,
+      previousToken: local.token.previous?.name,
       lastWrite: local.data?.lastWrite ?? state.lastWrite,
-      member: initial === undefined && state.token === local.token.name ? state.member : undefined,
+      member: initial === undefined && local.token.continues(state) ? state.member : undefined,
     }));
     if (initial === undefined) disk.mark.remove();
     this.#greeter.introduction = undefined;

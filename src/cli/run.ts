@@ -46,7 +46,7 @@ export const COMMANDS: CommandLoaders = {
   adopt: {
     group: "Run a cluster",
     summary: "create a signed token for a running cluster",
-    load: async () => (await import("./commands/adopt.ts")).adopt,
+    load: async () => (await import("./commands/adopt/adopt.ts")).adopt,
   },
   discover: {
     group: "Run a cluster",
@@ -62,6 +62,11 @@ export const COMMANDS: CommandLoaders = {
     group: "Use and repair a cluster",
     summary: "manage keys and clusters with etcdctl's commands",
     load: async () => (await import("./commands/ctl.ts")).ctl,
+  },
+  credentials: {
+    group: "Use and repair a cluster",
+    summary: "create a client certificate for an application",
+    load: async () => (await import("./commands/credentials.ts")).credentials,
   },
   status: {
     group: "Use and repair a cluster",

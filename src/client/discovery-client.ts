@@ -36,7 +36,7 @@ import { noStatus, requestStatus } from "./http/token-status.ts";
 import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
 import { withPatience } from "./http/with-patience.ts";
 import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
-import { isSigned, readJoinUrl, refuseSigned } from "./signed/join-url.ts";
+import { formatJoinUrl, isJoinUrl, readJoinUrl, refuseSigned, toPageUrl } from "./signed/join-url.ts";
 import {
   createToken,
   deleteToken,
@@ -198,7 +198,7 @@ export class DiscoveryClient {
 
   /** Deletes a token and its DNS names. A join URL needs no key. Other names need an admin key, and return the last state. */
   async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
-    if (!isSigned(name) || !name.includes("#")) return this.#token(name, { method: "DELETE" }, options);
+    if (!isJoinUrl(name)) return this.#token(name, { method: "DELETE" }, options);
     await deleteToken(this.#signed(name, options));
     return undefined;
   }
@@ -236,11 +236,11 @@ export class DiscoveryClient {
       lifetimeMs < foundingWindowMs
         ? `the token expires in ${formatDuration(lifetimeMs)} (the service's --token-ttl), before its founding window ends; start the founders by then`
         : undefined;
-    return { url: `${url}#${key.reveal()}`, ownerKey: undefined, warning };
+    return { url: formatJoinUrl(this.#server, key), ownerKey: undefined, warning };
   }
 
   #withoutKey(url: string, { signal }: CallOptions): TokenService {
-    return { ...this.#service, url: parseTokenUrl(url), key: undefined, signal };
+    return { ...this.#service, url: parseTokenUrl(toPageUrl(url)), key: undefined, signal };
   }
 
   async #complete(request: RegistrationRequest, options: WaitOptions): Promise<Registration> {
@@ -288,13 +288,13 @@ export class DiscoveryClient {
   }
 
   async #resolve(name: string, options: CallOptions): Promise<string> {
-    const token = tokenIn(name);
+    const token = tokenIn(toPageUrl(name));
     if (token === "")
       throw new UsageError("missing token", {
         advice: "give its hash, its discovery URL or the token itself",
       });
     // A custom token may end with a long hash, but it also has a folder.
-    if (hideSecrets(token) !== token && !/^[^#]+\/[^#]+$/.test(token))
+    if (hideSecrets(token) !== token && !/.\/./.test(token))
       throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
         advice: "give the whole join URL, or the token's hash",
       });

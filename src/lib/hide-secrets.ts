@@ -1,20 +1,24 @@
 /** Removes the secrets of join URLs from text that leaves the process: logs, errors and command lines. Pure. */
 
-/** The text after a signed token, even if the token, the "#" or the secret is damaged. */
-const AFTER_TOKEN = /(?<![0-9a-f])([0-9a-f]{40,48}(?:\/*(?:#|%23)|\S{0,5}?(?=[0-9a-f]{49})))\w{16,}/gi;
-/** Any long fragment, or more hex digits than a token has, unless they name a folder, as Docker's volumes do. */
-const ALONE = /(?<=#|%23)\w{16,}|(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;
+/** What follows a join URL's scheme, even if it is damaged or cut off. */
+const AFTER_SCHEME = /(quorate(?:\+\w+)?:\/\/)(?:[^\s@"]{1,200}(?=@)|[0-9a-f]{8}\w*)/gi;
+/** A secret whose scheme is wrong or cut off. */
+const BEFORE_HOST = /(?:(?<!\w)\w{49,}|(?<![0-9a-f])[0-9a-f]{16,})(?=@|%40)/gi;
+/** More hex digits than a token has, unless they name a folder, as Docker's volumes do. */
+const ALONE = /(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;
+/** Next to a join URL, such digits are more likely a secret that was pasted twice than a folder. */
+const BESIDE_URL = /[0-9a-f]{49,}/gi;
 /** `--user` can be `NAME:PASSWORD`. */
 const LOGIN_FLAG = /^--?(?:user|[\w-]*password)$/;
 
-/** For text that may contain hashes or a cluster's keys. It leaves a secret without its token alone. */
+/** For text that may contain hashes or a cluster's keys. It leaves a secret outside a URL alone. */
 export function hideUrlSecrets(text: string): string {
-  return text.replaceAll(AFTER_TOKEN, "$1SECRET");
+  return text.replaceAll(AFTER_SCHEME, "$1SECRET").replaceAll(BEFORE_HOST, "SECRET");
 }
 
 /** For text that quotes arguments, where a secret may stand in the wrong place. */
 export function hideSecrets(text: string): string {
-  return hideUrlSecrets(text).replaceAll(ALONE, "SECRET");
+  return hideUrlSecrets(text).replaceAll(hasJoinSecret(text) ? BESIDE_URL : ALONE, "SECRET");
 }
 
 /** Hides secrets in a command line, and also the value of each flag that can hold a password. */
@@ -26,7 +30,8 @@ export function hideArguments(argv: readonly string[]): string[] {
   });
 }
 
-/** Whether the text contains a signed token with something after "#". */
+/** Whether the text contains a join URL, of which either the scheme or the secret may be damaged. */
 export function hasJoinSecret(text: string): boolean {
-  return /[0-9a-f]{48}\/*(?:#|%23)/.test(text);
+  // Hex digits after "://USER:" are the password of an ordinary URL, such as a proxy's.
+  return /quorate(?:\+\w+)?:\/\/|(?<!\w|:\/\/[^\s/:]*:)(?=\w{0,40}[0-9a-f]{24})\w{49,}(?:@|%40)/i.test(text);
 }

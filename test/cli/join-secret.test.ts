@@ -1,18 +1,24 @@
 /** A join URL's secret is in no message, whichever command gets it and wherever it stands. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { afterEach, expect, test, vi } from "vitest";
 import { COMMANDS, runCli } from "#cli/run.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { hideArguments, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { damageJoinUrl, revealsSecret } from "../support/damage-join-url.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const key = new TokenKey();
 const [url, secret] = [`http://127.0.0.1:1/${key.token}`, key.reveal()];
-const joinUrl = `${url}#${secret}`;
+const joinUrl = formatJoinUrl("http://127.0.0.1:1", key);
 
-afterEach(() => vi.restoreAllMocks());
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+});
 
 /** Runs a command that must not print the secret. */
 async function failure(...argv: string[]): Promise<string> {
@@ -20,7 +26,7 @@ async function failure(...argv: string[]): Promise<string> {
   for (const stream of [process.stdout, process.stderr])
     vi.spyOn(stream, "write").mockImplementation((chunk) => (text += Buffer.from(chunk).toString()) !== "");
   await runCli(argv);
-  expect(text).not.toContain(secret.slice(8, 40));
+  expect(text).not.toSatisfy((printed: string) => revealsSecret(printed, secret));
   return text;
 }
 
@@ -30,18 +36,62 @@ test.for(Object.keys(COMMANDS))("quorate %s does not quote a secret in a usage e
   if (name !== "doctor") await failure(name, joinUrl, joinUrl, secret);
 });
 
+test.for(damageJoinUrl(joinUrl))(
+  "commands say of a damaged join URL that %s (%#)",
+  async ([damage, text]) => {
+    const folder = temporaryFolder();
+    const message = `the join URL is damaged: ${damage}`;
+    expect(await failure("join", `--discovery=${text}`, "--", "true", `--data-dir=${folder}/data`)).toContain(
+      message,
+    );
+    expect(readdirSync(folder)).toEqual([]);
+    vi.stubEnv("QUORATE_JOIN_URL", text);
+    for (const line of [
+      "status",
+      "recover",
+      "leave --name=a",
+      "token resize 3",
+      "token delete --yes",
+      "ctl get a",
+    ])
+      expect(await failure(...line.split(" "))).toContain(message);
+    await failure("status", text);
+  },
+);
+
 test.for([
-  [["--discovery", url], /its secret is missing.*--secret-file/],
-  [["--discovery", `${joinUrl.slice(0, -1)}O`], /secret has invalid characters/],
-  [["--discovery", joinUrl.slice(0, -1)], /has 63 characters.*copy the whole join URL/],
-  [["--discovery", `${url}#${new TokenKey().reveal()}`], /does not belong to.*copy the whole join URL/],
-  [["--discovery", `${url.slice(0, -1)}#${secret}`], /is not a signed token/],
-  [["--discovery", `${url.slice(0, -1)}%23${secret}`], /before its secret is missing or escaped/],
-  [["--discovery", joinUrl.replace("http", "htp")], /is not a discovery URL/],
-  [["--discovery", url, "--secret-file", secret], /cannot read --secret-file/],
+  "new --label",
+  "new --server",
+  "join --name",
+  "status --machine",
+  "ctl get a --endpoints",
+  "node --discovery-srv",
+])("quorate %s rejects a join URL as its value", async (line) => {
+  expect(await failure(...line.split(" "), joinUrl)).toContain("must not be set to a join URL");
+});
+
+test("an empty --discovery does not fall back to the cluster of the environment", async () => {
+  vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
+  expect(await failure("restore", "--discovery", "", "--time=latest", "--yes")).toContain(
+    "expected a join URL",
+  );
+});
+
+test("token delete only names a token that it has found in the environment", async () => {
+  vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
+  vi.stubEnv("QUORATE_YES", "true");
+  expect(await failure("token", "delete")).toContain(`this would delete the token ${url}`);
+  expect(await failure("token", "delete", "", "--yes")).toContain("missing");
+});
+
+test.for([
+  [["--discovery", url], /page was given in place of the join URL/],
+  [["--secret-file", "/nonexistent"], /cannot read --secret-file/],
+  [["--secret-file", "/dev/null"], /it is empty/],
+  [["--secret-file", secret], /instead of the name of a file/],
   [["--discovery", "http://127.0.0.1:1/open", "--join-only"], /--join-only needs a join URL/],
   [["--discovery", "http://127.0.0.1:1/open", "--rejoin"], /--rejoin needs a join URL/],
-  [["--replace-after", joinUrl], /bad value/],
+  [["--replace-after", joinUrl], /must not be set to a join URL/],
 ] as const)("join refuses a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
   const folder = temporaryFolder();
   expect(await failure("join", ...flags, "--", "true", `--data-dir=${folder}/data`)).toMatch(message);
@@ -50,17 +100,15 @@ test.for([
 
 test("a join URL that is given to another of etcd's flags goes neither to etcd nor to a server", async () => {
   expect(await failure("join", "--discovery", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
+  vi.stubEnv("ETCD_NAME", secret);
+  expect(await failure("join", "--discovery", joinUrl, "--", "true")).toContain("which is in --name");
   const v3 = [`--discovery-token=${joinUrl}`, "--discovery-endpoints=http://127.0.0.1:1"];
-  expect(await failure("node", ...v3)).toContain("only with --discovery");
+  expect(await failure("node", ...v3)).toContain("must not be set to a join URL");
 });
 
-test.for(["#", "/#", "%23", "%2523", "?", "/", "\\#", ""])(
-  "a log hides the secret after a token and %j",
-  (mark) => {
-    for (const head of [url, url.slice(0, -1), `${url}0`])
-      expect(hideUrlSecrets(`${head}${mark}${secret}`)).toMatch(/^[^ ]{60,72}SECRET$/);
-  },
-);
+test("a log keeps a join URL's host, and hides its secret", () => {
+  expect(hideUrlSecrets(`got "${joinUrl}"`)).toBe('got "quorate+http://SECRET@127.0.0.1:1"');
+});
 
 test("hashes, keys and Docker's paths are not taken for secrets", async () => {
   const hash = "ab".repeat(32);
@@ -78,7 +126,7 @@ test("a --secret-file that is a pipe is read only once", () => {
   execFileSync("mkfifo", [pipe]);
   const read = (text: string): string | undefined => {
     const writer = spawn("sh", ["-c", 'echo "$0" > "$1"', text, pipe]);
-    const found = secretFrom(pipe);
+    const found = readSecretFile(pipe);
     writer.kill();
     return found;
   };

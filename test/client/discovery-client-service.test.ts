@@ -1,4 +1,5 @@
 /** The public client against the real service. */
+
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -10,7 +11,7 @@ import { reportCluster } from "#agent/token/report-cluster.ts";
 import { reportMemory } from "#agent/token/report-memory.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { tokenService } from "#client/http/token-service.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
@@ -20,6 +21,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
+import { damageJoinUrl, revealsSecret } from "../support/damage-join-url.ts";
 import { freePort } from "../support/ports.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
@@ -166,23 +168,21 @@ test("no method sends or quotes the secret of a join URL, even of a damaged one"
   await once(listener, "listening");
   const host = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
   const [client, key] = [new DiscoveryClient(`http://${host}`, { key: KEY }), new TokenKey()];
-  for (const start of [`http://${host}/`, `${host}/`, ""]) {
-    for (const mark of ["#", "/#", "%23", "\\#", " ", ""]) {
-      const url = `${start}${key.token}${mark}${key.reveal()}`;
-      const results = await Promise.allSettled([
-        ...(["status", "domain", "waitUntilComplete", "show", "delete"] as const).map((name) =>
-          client[name](url),
-        ),
-        client.register(url, member(1)),
-        client.extend(url, 1000),
-        client.resize(url, 3),
-        Promise.resolve().then(() => new DiscoveryClient(url).create({ size: 1, signed: true })),
-      ]);
-      seen.push(inspect(results, { depth: 9 }));
-    }
+  const joinUrl = formatJoinUrl(`http://${host}`, key);
+  for (const url of [joinUrl, ...damageJoinUrl(joinUrl).map(([, text]) => text)]) {
+    const results = await Promise.allSettled([
+      ...(["status", "domain", "waitUntilComplete", "show", "delete"] as const).map((name) =>
+        client[name](url),
+      ),
+      client.register(url, member(1)),
+      client.extend(url, 1000),
+      client.resize(url, 3),
+      Promise.resolve().then(() => new DiscoveryClient(url).create({ size: 1, signed: true })),
+    ]);
+    seen.push(inspect(results, { depth: 9 }));
   }
   expect(seen.join()).toContain(`${key.token}?signed`);
-  expect(seen.filter((text) => text.includes(key.reveal()))).toEqual([]);
+  expect(seen.filter((text) => revealsSecret(text, key.reveal()))).toEqual([]);
 });
 
 test("a signed token is created and deleted despite a rate limit of one request a second", async () => {

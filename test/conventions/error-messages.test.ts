@@ -1,9 +1,10 @@
-/** Checks the messages that docs/reference/errors.md lists, and the pages that doctor recommends. */
+/** Checks the messages that the reference lists, and the pages that doctor recommends. */
 import { expect, test } from "vitest";
 import { typedIn } from "../support/lab/typed.ts";
 import { read, tracked } from "./support/files.ts";
 
-const messages = read("docs/reference/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
+const PAGES = ["docs/reference/errors.md", "docs/reference/join-errors.md"];
+const messages = PAGES.flatMap((page) => read(page).match(/(?<=^### `).+(?=`$)/gm) ?? []);
 const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
 const isDoctor = (file: string): boolean => file.startsWith("src/tools/doctor/");
 

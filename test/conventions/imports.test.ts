@@ -26,7 +26,8 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   tools: [["doctor", "up"], ["ctl"], ["."]],
   agent: [
     ["."],
-    ["jobs", "recovery", "upkeep"],
+    ["operator"],
+    ["defaults", "jobs", "recovery", "upkeep"],
     ["backup", "membership"],
     ["api"],
     ["state"],

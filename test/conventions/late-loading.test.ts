@@ -3,11 +3,12 @@ import { expect, test } from "vitest";
 import { linesMatching, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
-const SHORT_LIVED = /^src\/(?:tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
+const SHORT_LIVED = /^src\/(?:agent\/operator|tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
   "src/cli/commands/join.ts",
+  "src/cli/commands/up.ts",
   "src/agent/api/port-tls.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",

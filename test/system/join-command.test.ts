@@ -1,8 +1,10 @@
 /** How `quorate join` starts a real etcd: its process, its settings and its credentials. */
+
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/process-identity.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { PASS_TRIAL } from "../interop/agent/under-join.ts";
 import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
@@ -166,7 +168,7 @@ test("join neither follows a report to another cluster nor sends it the password
     const order = { time: Date.now(), generation: 1, sequence: 1 };
     const report = key.sign({ purpose: "report", ...order, size: 1, clusterId: id, members: [member] });
     await service.curl("--fail-with-body", "--json", JSON.stringify(report), `/${key.token}?signed`);
-    return `${service.url}/${key.token}#${key.reveal()}`;
+    return formatJoinUrl(service.url, key);
   };
   // The new owner of a member's address can also pretend to have the right cluster ID.
   const [outdated, url] = await Promise.all([reportAs("1"), reportAs(clusterId)]);

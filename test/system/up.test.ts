@@ -11,11 +11,11 @@ import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import type { Program } from "../support/lab/program.ts";
 import { Shell } from "../support/lab/shell.ts";
-import { TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
+import { SIGNED_HEADING, TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
 import { screenOf } from "../support/screen.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const PAGE = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8");
+const [PAGE = ""] = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8").split(SIGNED_HEADING);
 /** Long timeouts keep a busy machine from causing elections. */
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 

@@ -1,4 +1,5 @@
 # Three identical front ends of the discovery service. They keep nothing on disk.
+# They serve plain HTTP, and their traffic to the store is unencrypted. Only the network policy protects the store.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,5 @@
 # The cluster of ../cluster.yaml, in which a pod that has lost its volume replaces its former member.
+# Every port uses mutual TLS, with certificates that each pod derives from the join URL.
 # The join URL is in the secret etcd-discovery, and `quorate docs cluster/kubernetes` shows how to create it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
@@ -13,6 +14,13 @@ patches:
       spec:
         ports:
           - { name: agent, port: 2384 }
+  # The members' certificates do not have this service's name, so clients list the pods instead.
+  - patch: |-
+      $patch: delete
+      apiVersion: v1
+      kind: Service
+      metadata:
+        name: etcd-client
   # The first rule is the one for members, so clients cannot reach the agents.
   - target: { kind: NetworkPolicy, name: etcd }
     patch: |-
@@ -39,11 +47,14 @@ patches:
                   - quorate
                   - node
                   - --name=$(NAME)
-                  - --data-dir=/var/lib/quorate/node
-                  - --listen-peer-urls=http://0.0.0.0:2380
-                  - --initial-advertise-peer-urls=http://$(NAME).$(DOMAIN):2380
-                  - --listen-client-urls=http://0.0.0.0:2379
-                  - --advertise-client-urls=http://$(NAME).$(DOMAIN):2379
+                  # A pod keeps its name when it moves, but not its address.
+                  - --listen-peer-urls=https://0.0.0.0:2380
+                  - --initial-advertise-peer-urls=https://$(NAME).$(DOMAIN):2380
+                  - --listen-client-urls=https://0.0.0.0:2379
+                  - --advertise-client-urls=https://$(NAME).$(DOMAIN):2379
+                env:
+                  # As a variable, it also leads commands such as `quorate status` to this pod's agent.
+                  - { name: ETCD_DATA_DIR, value: /var/lib/quorate/node }
                 envFrom:
                   - secretRef: { name: etcd-discovery }
                 ports:
@@ -56,3 +67,12 @@ patches:
                 livenessProbe:
                   httpGet: null
                   tcpSocket: { port: agent }
+                # The kubelet has no client certificate, but `quorate ctl` derives one. The pipe keeps the secret out of `ps`.
+                readinessProbe:
+                  httpGet: null
+                  exec:
+                    command:
+                      - sh
+                      - -c
+                      - echo "$QUORATE_JOIN_URL" | quorate ctl --secret-file /dev/stdin --endpoints https://127.0.0.1:2379 endpoint health
+                  timeoutSeconds: 10

@@ -65,7 +65,7 @@ const SHARED = {
   expires_at: optional(time("absent if the token never expires")),
   health: optional({
     ...text("absent until the cluster has reported, or announced a fault"),
-    enum: ["healthy", "degraded", "silent"],
+    enum: ["healthy", "degraded", "split", "silent"],
   }),
   checked_at: optional(time("time at which a member last checked the cluster")),
 };
@@ -180,7 +180,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   TokenDetails: object<TokenDetails>({
     ...SUMMARY,
     ...STATUS,
-    url: text("discovery URL, without a signed token's secret"),
+    url: text("discovery URL, or the URL of a signed token's page"),
   }),
   Version: object<{ quorate: string; node: string }>({
     quorate: text("version of quorate"),

@@ -14,7 +14,14 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentApi } from "../ports/agent-api.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { ATTEMPT, GREETING, INSPECTION_QUERY, RECOVERY_ORDER, type Schema } from "./schemas.ts";
+import {
+  ATTEMPT,
+  CALL_BACK_REQUEST,
+  GREETING,
+  INSPECTION_QUERY,
+  RECOVERY_ORDER,
+  type Schema,
+} from "./schemas.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
 interface Caller {
@@ -60,6 +67,9 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
   app.get("/v1/ping", (c) => respond(c, {}));
   app.post("/v1/inspect", async (c) => respond(c, await api.inspect(await readJson(c, INSPECTION_QUERY))));
   app.post("/v1/greet", async (c) => respond(c, await api.greet(await readJson(c, GREETING))));
+  app.post("/v1/call-back", async (c) =>
+    respond(c, await api.callBack(await readJson(c, CALL_BACK_REQUEST))),
+  );
   app.post("/v1/freeze", async (c) => {
     await api.freeze(await readJson(c, ATTEMPT));
     return respond(c, {});
@@ -110,12 +120,12 @@ export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
 }
 
 /** Needs no signature, because a user who can open the local socket can also change the member's data. */
-export function trustLocalCallers(token: string): MiddlewareHandler<Env> {
+export function trustLocalCallers(tokens: readonly string[]): MiddlewareHandler<Env> {
   return (c, next) => {
     c.set("caller", {
       isTrusted: true,
       hasSent: () => true,
-      signResponse: () => ({ [TOKEN_HEADER]: token }),
+      signResponse: () => ({ [TOKEN_HEADER]: tokens.join(",") }),
     });
     return next();
   };

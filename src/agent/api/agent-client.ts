@@ -15,7 +15,7 @@ import {
 } from "./agent-connection.ts";
 import { CLOSED, toConnectionFailure } from "./connection-failure.ts";
 import { probePeer } from "./probe-peer.ts";
-import { ERROR_BODY, GREETING, MACHINE_STATUS, type Schema } from "./schemas.ts";
+import { CALL_BACK_RESULT, ERROR_BODY, GREETING, MACHINE_STATUS, type Schema } from "./schemas.ts";
 
 /** An order waits for a sync of the disk, and perhaps for the member to stop. */
 const ORDER_TIMEOUT_MS = 60_000;
@@ -58,6 +58,7 @@ export class AgentClient implements AgentNetwork {
       },
       inspect: (query) => post("/v1/inspect", query, MACHINE_STATUS, INSPECTION_TIMEOUT_MS),
       greet: (greeting) => post("/v1/greet", greeting, GREETING, ANSWER_TIMEOUT_MS),
+      callBack: (caller) => post("/v1/call-back", caller, CALL_BACK_RESULT, 2 * ANSWER_TIMEOUT_MS),
       freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
       recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
     };

@@ -41,7 +41,11 @@ export const PING: AgentRequest = { path: "/v1/ping", timeoutMs: ANSWER_TIMEOUT_
 
 /** A longer response fails. It has room for the longest list of backups. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
-const OTHER_TOKEN: ConnectionFailure = { type: "stranger", text: "the agent of another join URL answers" };
+const OTHER_TOKEN: ConnectionFailure = {
+  type: "stranger",
+  text: "the agent of another join URL answers",
+  isOtherToken: true,
+};
 const LOCAL_TARGET: DialTarget = {
   text: "",
   secure: false,
@@ -55,7 +59,7 @@ export class AgentConnection {
   readonly address: string;
   readonly socket: Socket;
   readonly #target: DialTarget;
-  readonly #token: string;
+  readonly #key: TokenKey;
   /** Undefined on the local socket. */
   readonly #signer: Signer | undefined;
   #isProven = false;
@@ -88,7 +92,7 @@ export class AgentConnection {
     this.address = address;
     this.socket = socket;
     this.#target = target;
-    this.#token = key.token;
+    this.#key = key;
     this.#signer = target.secure ? new Signer(key, socket as TLSSocket) : undefined;
   }
 
@@ -125,7 +129,10 @@ export class AgentConnection {
     const status = response.statusCode ?? 0;
     const proof = response.headers[signer === undefined ? TOKEN_HEADER : SIGNATURE_HEADER];
     if (typeof proof !== "string") throw new NoAnswerError(this.address, OTHER_PROGRAM);
-    const isOurs = signer === undefined ? proof === this.#token : signer.verify({ ...head, status }, proof);
+    const isOurs =
+      signer === undefined
+        ? this.#key.matchesAny(proof.split(","))
+        : signer.verify({ ...head, status }, proof);
     if (!isOurs) throw new NoAnswerError(this.address, OTHER_TOKEN);
     const bytes = await readBody(response, RESPONSE_BYTES_MAX);
     if (signer !== undefined && !matchesBody(proof, bytes))

@@ -1,7 +1,8 @@
 /** Opens the agent's port and its local socket, and keeps trying if it cannot, because the member must start anyway. */
-import { chmodSync } from "node:fs";
+
+import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { tokenIn } from "#client/http/token-url.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import {
   codeOf,
   EnvironmentError,
@@ -23,13 +24,14 @@ import { DEFAULT_AGENT_PORT } from "../rules/contact.ts";
 import { type AgentApp, createAgentApp, trustLocalCallers, trustSignedCallers } from "./agent-app.ts";
 import { AgentClient } from "./agent-client.ts";
 import { getSocketPath, type ShortPath, shortenSocketPath } from "./local-socket.ts";
-import { readPortRecord, writePortRecord } from "./port-record.ts";
+import { readPortRecord, toClientFiles, writePortRecord } from "./port-record.ts";
 import { findPeerFiles, openPortTls, type PortTls } from "./port-tls.ts";
 import { serveApp } from "./serve-app.ts";
 
 export interface AgentPortOptions {
   readonly settings: Pick<AgentSettings, "member" | "agentPort"> & {
-    readonly token: { readonly url: string };
+    readonly credentials?: AgentSettings["credentials"];
+    readonly token: Pick<AgentSettings["token"], "name" | "previousName">;
   };
   /** Called until it succeeds. */
   readonly openKey: () => TokenKey;
@@ -122,7 +124,8 @@ export class AgentPort {
         cause,
       });
     }
-    const app = createAgentApp(api, trustLocalCallers(tokenIn(settings.token.url)), logger);
+    const tokens = [settings.token.name, settings.token.previousName].filter((name) => name !== undefined);
+    const app = createAgentApp(api, trustLocalCallers(tokens), logger);
     this.#local = await serveApp(app, { address: this.#localPath, namedBy: path, tls: undefined, logger });
   }
 
@@ -132,10 +135,9 @@ export class AgentPort {
     const app = createAgentApp(api, trustSignedCallers(this.#openKey()), logger);
     const { server } = await this.#openTls();
     try {
-      // The other members remember a chosen port, so the agent keeps it even if the default has become free.
-      await this.#listen(app, server, settings.agentPort ?? this.#chosenPort ?? DEFAULT_AGENT_PORT);
+      await this.#listenAsBefore(app, server);
     } catch (error) {
-      if (settings.agentPort !== undefined || codeOf(toError(error).cause) !== "EADDRINUSE") throw error;
+      if (settings.agentPort !== undefined || !isPortInUse(error)) throw error;
       await this.#listen(app, server, ANY_FREE_PORT);
       logger.warn(
         "the agent's port is in use, so it has taken a free one; behind a firewall, set --agent-port",
@@ -147,6 +149,25 @@ export class AgentPort {
       this.#chosenPort = this.#port;
     }
     logger.info("the agent's port is open", { urls: this.#listeners.flatMap(({ urls }) => urls) });
+  }
+
+  /**
+   * The other members remember a chosen port, so a member keeps it even if the default has become free. A machine that has
+   * not joined returns to the default, because it may only have been started at the wrong address.
+   */
+  async #listenAsBefore(app: AgentApp, tls: ServerTls): Promise<void> {
+    const { agentPort, member } = this.#options.settings;
+    const chosenPort = this.#chosenPort;
+    if (agentPort !== undefined) return this.#listen(app, tls, agentPort);
+    if (chosenPort !== undefined && existsSync(dataPaths(member).member))
+      return this.#listen(app, tls, chosenPort);
+    try {
+      await this.#listen(app, tls, DEFAULT_AGENT_PORT);
+      this.#chosenPort = undefined;
+    } catch (error) {
+      if (chosenPort === undefined || !isPortInUse(error)) throw error;
+      await this.#listen(app, tls, chosenPort);
+    }
   }
 
   /** Listens on the same port of every host, or on none. */
@@ -174,13 +195,15 @@ export class AgentPort {
   }
 
   async #remember(): Promise<void> {
-    const { member, token, agentPort } = this.#options.settings;
+    const { member, token, agentPort, credentials } = this.#options.settings;
     const chosenPort = agentPort === undefined ? this.#chosenPort : undefined;
     try {
       await writePortRecord(member.dataDir, {
-        token: tokenIn(token.url),
+        token: token.name ?? "",
+        previousToken: token.previousName,
         chosenPort,
         peerFiles: findPeerFiles(member),
+        clientFiles: credentials && !member.derivedTls.client ? toClientFiles(credentials) : undefined,
       });
     } catch (error) {
       if (this.#fault === undefined)
@@ -220,4 +243,8 @@ function listHosts({ listenPeerUrls, advertisePeerUrls }: MemberSettings): reado
 
 async function closeAll(listeners: readonly Listener[]): Promise<void> {
   await Promise.all(listeners.map((listener) => listener.close(DRAIN_MS)));
+}
+
+function isPortInUse(error: unknown): boolean {
+  return codeOf(toError(error).cause) === "EADDRINUSE";
 }

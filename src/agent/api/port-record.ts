@@ -1,22 +1,28 @@
 /** An agent's record of its port, for its next start and for the commands that run on its machine. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { lstatSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import * as v from "valibot";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { agentFolder } from "../member/agent-folder.ts";
+import type { Credentials } from "../member/cluster-access.ts";
 import type { PeerFiles } from "./port-tls.ts";
 import { PORT, type Schema } from "./schemas.ts";
 
 export interface PortRecord {
   readonly token: string;
+  /** Set while the secret is being replaced. */
+  readonly previousToken?: string | undefined;
   /** The port that the agent chose because the default was in use. */
   readonly chosenPort?: number | undefined;
   /** Undefined if the cluster has no peer CA. */
   readonly peerFiles?: PeerFiles | undefined;
+  /** How the agent calls the members' client URLs. Undefined if it derives those certificates. */
+  readonly clientFiles?: Pick<Credentials, "cacert" | "cert" | "key" | "insecureSkipTlsVerify"> | undefined;
 }
 
 const PORT_RECORD: Schema<PortRecord> = v.object({
   token: v.string(),
+  previousToken: v.optional(v.string()),
   chosenPort: v.optional(PORT),
   peerFiles: v.optional(
     v.object({
@@ -26,12 +32,34 @@ const PORT_RECORD: Schema<PortRecord> = v.object({
       crlFile: v.optional(v.string()),
     }),
   ),
+  clientFiles: v.optional(
+    v.object({ cacert: v.string(), cert: v.string(), key: v.string(), insecureSkipTlsVerify: v.boolean() }),
+  ),
 });
+
+/** Makes the paths absolute, and leaves out the password. */
+export function toClientFiles({
+  cacert,
+  cert,
+  key,
+  insecureSkipTlsVerify,
+}: Credentials): PortRecord["clientFiles"] {
+  return {
+    cacert: cacert && resolve(cacert),
+    cert: cert && resolve(cert),
+    key: key && resolve(key),
+    insecureSkipTlsVerify,
+  };
+}
 
 /** @returns undefined if the file is missing, unreadable or damaged, because everything also works without it. */
 export function readPortRecord(dataDir: string): PortRecord | undefined {
+  const path = getRecordPath(dataDir);
   try {
-    return v.parse(PORT_RECORD, JSON.parse(readFileSync(getRecordPath(dataDir), "utf8")));
+    // Root's commands read this file too, and must not wait for a pipe or a device.
+    return lstatSync(path).isFile()
+      ? v.parse(PORT_RECORD, JSON.parse(readFileSync(path, "utf8")))
+      : undefined;
   } catch {
     return undefined;
   }

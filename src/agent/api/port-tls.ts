@@ -38,8 +38,13 @@ export interface PortTls {
 
 const ANY_NAME: AllowedNames = { commonNames: [], hostnames: [] };
 
-/** @returns absolute paths, or undefined if the member does not verify its peers, as with plain URLs or automatic TLS. */
-export function findPeerFiles({ peerTls, listenPeerUrls }: MemberSettings): PeerFiles | undefined {
+/** @returns absolute paths, or undefined without an operator's own peer CA, as with plain URLs, automatic TLS or derived certificates. */
+export function findPeerFiles({
+  peerTls,
+  listenPeerUrls,
+  derivedTls,
+}: MemberSettings): PeerFiles | undefined {
+  if (derivedTls.peer) return undefined;
   const { certFile, keyFile, clientCertFile, clientKeyFile, trustedCaFile, crlFile, clientCertAuth } =
     peerTls;
   const servesTls =

@@ -7,7 +7,8 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import type { InspectionQuery } from "../ports/agent-api.ts";
+import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
+import type { CallBackRequest, CallBackResult, InspectionQuery } from "../ports/agent-api.ts";
 import type { AgentState, Greeting, RememberedMember } from "../rules/agent-state.ts";
 import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "../rules/attempt.ts";
 import type { Contact } from "../rules/contact.ts";
@@ -157,6 +158,7 @@ const REMEMBERED_MEMBER = defineObject<RememberedMember>({
 export const AGENT_STATE = defineObject<AgentState>({
   ...RECOVERY_FIELDS,
   token: v.optional(NAME),
+  previousToken: v.optional(NAME),
   member: v.optional(REMEMBERED_MEMBER),
   lastWrite: v.optional(LAST_WRITE),
   mayFence: v.optional(v.boolean()),
@@ -168,6 +170,13 @@ export const GREETING = defineObject<Greeting>({
   serving: v.optional(CLUSTER),
   lineage: v.optional(LINEAGE),
   abortedIds: defineList(ATTEMPT_ID),
+});
+
+export const CALL_BACK_REQUEST = defineObject<CallBackRequest>({ ...CONTACT_FIELDS, instance: ID });
+
+export const CALL_BACK_RESULT = defineObject<CallBackResult>({
+  peerFailure: v.optional(PROSE),
+  agentFailure: v.optional(PROSE),
 });
 
 const DATA_CONTENTS = defineObject<DataContents>({
@@ -233,11 +242,19 @@ const MACHINE_FAULT = defineObject<MachineFault>({
   code: v.optional(ERROR_CODE),
 });
 
+const LEVEL_FIELDS = { peer: v.picklist(PROTECTION_LEVELS), client: v.picklist(PROTECTION_LEVELS) };
+const PROTECTION = defineObject<Protection>({
+  ...LEVEL_FIELDS,
+  remote: v.optional(v.object(LEVEL_FIELDS)),
+  allowsLess: v.optional(v.boolean()),
+});
+
 export const MACHINE_STATUS = defineObject<MachineStatus>({
   ...CONTACT_FIELDS,
   ...RECOVERY_FIELDS,
   instance: ID,
   activity: ACTIVITY,
+  protection: v.optional(PROTECTION),
   data: v.optional(DATA_STATUS),
   aside: defineList(DATA_STATUS),
   member: v.optional(MEMBER_STATUS),
@@ -248,6 +265,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   backups: v.optional(BACKUP_LISTING),
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
   takesBackups: v.boolean(),
+  secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
   freeBytes: COUNT,
   freeWalBytes: v.optional(COUNT),

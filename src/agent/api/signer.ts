@@ -6,9 +6,12 @@ import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 
-/** `DIGEST.MAC` in hex. The body's digest is spelled out, so that nobody has to read a stranger's body. */
+/**
+ * `DIGEST.MAC` in hex. The body's digest is spelled out, so that nobody has to read a stranger's body. While the secret
+ * is being replaced, a second MAC follows, and one secret in common is enough.
+ */
 export const SIGNATURE_HEADER = "quorate-signature";
-/** Takes the place of a response's signature on the local socket, where file permissions decide who may call. */
+/** Lists the agent's tokens. It takes the place of a response's signature on the local socket, where file permissions decide who may call. */
 export const TOKEN_HEADER = "quorate-token";
 
 export interface MessageHead {
@@ -18,35 +21,38 @@ export interface MessageHead {
   readonly status?: number;
 }
 
-const SIGNATURE = /^([0-9a-f]{64})\.([0-9a-f]{64})$/;
+const SIGNATURE = /^[0-9a-f]{64}(?:\.[0-9a-f]{64}){1,2}$/;
 const EXPORTER_BYTES = 32;
 
 export class Signer {
-  readonly #key: Buffer;
+  readonly #keys: readonly Buffer[];
   readonly #binding: readonly string[];
 
   /** @param socket An open connection whose handshake is complete. */
   constructor(key: TokenKey, socket: TLSSocket) {
-    this.#key = key.derive("agent port");
+    this.#keys = [key, key.previous].flatMap((each) =>
+      each === undefined ? [] : [each.derive("agent port")],
+    );
     this.#binding = readChannelBinding(socket);
   }
 
   sign(head: MessageHead, body: string): string {
     const digest = hash("sha256", body);
-    return `${digest}.${this.#computeMac(head, digest).toString("hex")}`;
+    return [digest, ...this.#computeMacs(head, digest).map((mac) => mac.toString("hex"))].join(".");
   }
 
   /** Checks everything but the body, which `matchesBody` checks once it has been read. */
   verify(head: MessageHead, signature: string): boolean {
-    const [, digest, mac] = SIGNATURE.exec(signature) ?? [];
-    if (digest === undefined || mac === undefined) return false;
-    return timingSafeEqual(Buffer.from(mac, "hex"), this.#computeMac(head, digest));
+    if (!SIGNATURE.test(signature)) return false;
+    const [digest = "", ...macs] = signature.split(".");
+    const expected = this.#computeMacs(head, digest);
+    return macs.some((mac) => expected.some((own) => timingSafeEqual(Buffer.from(mac, "hex"), own)));
   }
 
-  #computeMac({ method, path, status }: MessageHead, digest: string): Buffer {
+  #computeMacs({ method, path, status }: MessageHead, digest: string): readonly Buffer[] {
     const direction = status === undefined ? "request" : "response";
     const text = JSON.stringify([direction, method, path, status, digest, this.#binding]);
-    return createHmac("sha256", this.#key).update(text).digest();
+    return this.#keys.map((key) => createHmac("sha256", key).update(text).digest());
   }
 }
 

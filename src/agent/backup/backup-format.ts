@@ -1,5 +1,6 @@
 /** The names and contents of backups. */
 import { createHmac, timingSafeEqual } from "node:crypto";
+import { abbreviateToken } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { BackupOrigin } from "../rules/recovery-request.ts";
 import type { BackupInfo } from "./backup-info.ts";
@@ -15,14 +16,17 @@ export interface BackupFormat {
   seal(name: string, plain: Chunks): Chunks;
   /** The result throws RefusedError backup_damaged. */
   open(name: string, sealed: Chunks): Chunks;
+  /** The format of the secret that is being replaced. Its backups are read, but neither written nor pruned. */
+  readonly previous?: BackupFormat | undefined;
 }
 
 const TIME = /-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
 const POSITION = /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})-/;
-const TOKEN_DIGITS = 12;
 const MAC_DIGITS = 32;
 
-export type BackupKeys = NonNullable<BackupOrigin["keys"]>;
+export interface BackupKeys extends NonNullable<BackupOrigin["keys"]> {
+  readonly previous?: BackupKeys | undefined;
+}
 
 /** Returns what it takes to read and write a token's backups. The keys reveal nothing else about its secret. */
 export function deriveBackupKeys(key: TokenKey): BackupKeys {
@@ -30,6 +34,7 @@ export function deriveBackupKeys(key: TokenKey): BackupKeys {
     token: key.token,
     name: key.derive("backup name").toString("hex"),
     content: key.derive("backup content").toString("hex"),
+    previous: key.previous && deriveBackupKeys(key.previous),
   };
 }
 
@@ -41,7 +46,7 @@ export function encryptedFormat(
   key: TokenKey | BackupKeys,
   kind: "cluster" | "discovery" = "cluster",
 ): BackupFormat {
-  const prefix = `${kind}-${key.token.slice(0, TOKEN_DIGITS)}-`;
+  const prefix = `${kind}-${abbreviateToken(key.token)}-`;
   const keys = "derive" in key ? deriveBackupKeys(key) : key;
   const nameKey = Buffer.from(keys.name, "hex");
   const contentKey = Buffer.from(keys.content, "hex");
@@ -58,6 +63,7 @@ export function encryptedFormat(
     parse: (name) => parseName(name, nameOf),
     seal: (name, plain) => encrypt(contentKey, name, plain),
     open: (name, sealed) => decrypt(contentKey, name, sealed),
+    previous: keys.previous && encryptedFormat(keys.previous, kind),
   };
 }
 

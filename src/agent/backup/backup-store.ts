@@ -1,5 +1,7 @@
 /** The backups of one token, or of the registry, in one destination. */
 import { createHash, type Hash } from "node:crypto";
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { codeOf, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { printable } from "#lib/terminal/printable.ts";
@@ -29,13 +31,19 @@ export class BackupStore {
   }
 
   /** Returns the newest backup first. */
-  list(): Promise<Backup[]> {
+  async list(): Promise<Backup[]> {
+    const { previous } = this.#format;
+    const older = previous === undefined ? [] : await this.#list(previous);
+    return [...(await this.#list(this.#format)), ...older].toSorted(newestFirst);
+  }
+
+  #list(format: BackupFormat): Promise<Backup[]> {
     return this.#explained("list the backups", async () => {
       const backups = new Map<string, Backup>();
       let count = 0;
-      for await (const file of this.#destination.list(this.#format.prefix)) {
+      for await (const file of this.#destination.list(format.prefix)) {
         if (++count > LISTED_MAX) throw new Error(`it has more than ${LISTED_MAX} files`);
-        const info = this.#format.parse(file.name);
+        const info = format.parse(file.name);
         const bytes = Number.isSafeInteger(file.bytes) ? Math.max(0, file.bytes) : 0;
         if (info !== undefined) backups.set(file.name, { ...info, name: file.name, bytes });
       }
@@ -59,7 +67,7 @@ export class BackupStore {
         throw error;
       }
     });
-    const all = await this.list();
+    const all = await this.#list(this.#format);
     const others = all.filter((backup) => backup.name !== name);
     // Two machines that keep one backup would otherwise each remove the other's, and leave none.
     const surplus = others.slice(keep - 1).filter((backup) => backup !== all[0]);
@@ -97,7 +105,7 @@ export class BackupStore {
   /** Writes one backup to `file`, which appears only if that succeeds. @throws RefusedError backup_damaged, backup_missing */
   async download(name: string, file: string): Promise<void> {
     // The name may come from another machine, and becomes part of a path.
-    if (this.#format.parse(name) === undefined)
+    if (this.#chooseFormat(name).parse(name) === undefined)
       throw new RefusedError("backup_missing", `${JSON.stringify(name)} is not a backup of this token`);
     try {
       await writeFileDurably(file, 0o600, this.#read(name));
@@ -107,8 +115,38 @@ export class BackupStore {
     }
   }
 
+  /**
+   * Deletes the backups of the previous secret, but only after it has read all of the current secret's newest backup.
+   * @returns how many it has deleted. @throws RefusedError backup_missing
+   */
+  async deletePrevious(): Promise<number> {
+    const { previous } = this.#format;
+    const [newest] = await this.#list(this.#format);
+    if (newest === undefined)
+      throw new RefusedError(
+        "backup_missing",
+        `${this.location} has no backup with the new secret, so nothing was deleted`,
+        {
+          advice:
+            "check that this is the members' --backup-to, and that `quorate status` shows no failed backup",
+        },
+      );
+    await this.#explained("read the newest backup", () =>
+      finished(Readable.from(this.#read(newest.name)).resume()),
+    );
+    const older = previous === undefined ? [] : await this.#list(previous);
+    for (const { name } of older)
+      await this.#explained("remove an old backup", () => this.#destination.remove(name));
+    return older.length;
+  }
+
+  #chooseFormat(name: string): BackupFormat {
+    const { previous } = this.#format;
+    return previous?.parse(name) === undefined ? this.#format : previous;
+  }
+
   #read(name: string): Chunks {
-    return this.#format.open(name, this.#destination.get(name));
+    return this.#chooseFormat(name).open(name, this.#destination.get(name));
   }
 
   #explained<T>(action: string, work: () => Promise<T>): Promise<T> {

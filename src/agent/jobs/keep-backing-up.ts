@@ -154,7 +154,8 @@ class MemberBackups implements BackupPort {
   /** Reads the secret each time, because a wrong one may be corrected while the member runs. */
   #readAccess(): StoreAccess {
     const { backup, token } = this.#settings;
-    return { location: backup.to, keys: deriveBackupKeys(readTokenKey(token)) };
+    // The previous secret's backups do not count, so a new secret gets its first backup at once.
+    return { location: backup.to, keys: { ...deriveBackupKeys(readTokenKey(token)), previous: undefined } };
   }
 }
 

@@ -18,7 +18,6 @@ import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { memberId } from "#wire/proto/member-id.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { BackupError } from "../backup/backup-error.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
@@ -39,7 +38,6 @@ import { JOB_MEMORY_MIB, runJob } from "./run-job.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 export interface MachineDiskOptions extends DataLocation {
-  readonly peerUrls: readonly string[];
   readonly token: string;
   /** Empty without `--backup-to`. */
   readonly backupTo: string;
@@ -275,7 +273,7 @@ export class MachineDisk implements Disk {
 /** The mark is in the member's folder, so that it disappears with the data. */
 function openMark(options: MachineDiskOptions): Disk["mark"] {
   const { member } = dataPaths(options);
-  const mark = nonceMark(member, options.token, memberId(options.peerUrls, options.token));
+  const mark = nonceMark(member, options.token);
   const remove = (): void => {
     if (!existsSync(member)) return;
     mark.remove();

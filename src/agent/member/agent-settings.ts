@@ -9,6 +9,7 @@ export interface AgentSettings {
   /** For the member API. */
   readonly credentials: Credentials;
   readonly policy: JoinPolicy;
+  readonly allowsLessProtection: boolean;
   /** Undefined if `--agent-port` was not given. */
   readonly agentPort: number | undefined;
   readonly backup: BackupSettings;
@@ -40,6 +41,8 @@ const MEMBER_FIELDS = [
 export interface MemberSettings extends Pick<NodeConfig, (typeof MEMBER_FIELDS)[number]> {
   /** The database size at which writes are rejected. Without a quota it is huge but finite, because JSON has no infinity. */
   readonly quotaBytes: number;
+  /** The sides whose certificates the agent has issued from the secret. */
+  readonly derivedTls: { readonly peer: boolean; readonly client: boolean };
 }
 
 export interface BackupSettings {
@@ -51,10 +54,14 @@ export interface BackupSettings {
 }
 
 export interface TokenSettings {
-  /** The join URL without its secret, which is safe to show. */
-  readonly url: string;
-  /** Unchecked, from the URL, the variable or a pipe. It overrides `secretFile`. */
-  readonly secret: string | undefined;
+  /** Unchecked. Undefined if it is in `secretFile`. */
+  readonly joinUrl: string | undefined;
+  /** Unchecked. Set while the secret is being replaced. */
+  readonly previousJoinUrl?: string | undefined;
+  /** The token, once `pinToken` has run. Empty if the join URL is damaged and the machine remembers no token. */
+  readonly name?: string | undefined;
+  /** The token of `previousJoinUrl`, once `pinToken` has run. */
+  readonly previousName?: string | undefined;
   /** Empty if it is not set. */
   readonly secretFile: string;
   readonly tls: NodeConfig["discoveryTls"];
@@ -65,5 +72,9 @@ export interface TokenSettings {
 export function toMemberSettings(config: NodeConfig): MemberSettings {
   const fields = Object.fromEntries(MEMBER_FIELDS.map((field) => [field, config[field]]));
   const quotaBytes = Math.min(config.v3.quotaBytes, Number.MAX_SAFE_INTEGER);
-  return { ...(fields as Omit<MemberSettings, "quotaBytes">), quotaBytes };
+  return {
+    ...(fields as Pick<NodeConfig, (typeof MEMBER_FIELDS)[number]>),
+    quotaBytes,
+    derivedTls: { peer: false, client: false },
+  };
 }

@@ -82,6 +82,8 @@ export function clusterAccess(
   const verifiesPeers = hasPeerTls && peer.trustedCaFile !== "" && !isAutomatic(peer);
   return {
     ...operatorAccess(credentials, verifiesPeers),
+    // A proxy is meant for the discovery service or the bucket. The members reach each other directly.
+    ignoresHttpProxy: true,
     peerTls: openTlsFiles(
       {
         caFile: peer.trustedCaFile,
@@ -102,5 +104,5 @@ function userOf({ user, password }: Credentials): ConnectionOptions["user"] {
   throw new UsageError(`user ${JSON.stringify(user)} has no password`, { advice: "set ETCDCTL_PASSWORD" });
 }
 
-const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
+export const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
 const isAutomatic = ({ autoTls, certFile }: TlsFlags): boolean => autoTls && certFile === "";

@@ -12,6 +12,7 @@ import {
 } from "node:crypto";
 import { type CertificateRequest, issueCertificate, type ValidityPeriod } from "#wire/pki/certificate.ts";
 import type { Issuer } from "#wire/pki/signing.ts";
+import { abbreviateToken } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 
 /** Every machine can derive the CA, so expiry would protect nothing, and a wrong clock could stop the cluster. */
@@ -19,36 +20,72 @@ const FOREVER: ValidityPeriod = { notBefore: new Date(0), notAfter: new Date("99
 /** SEC 2 §2.4.2. */
 const P256_ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
 const COORDINATE_BYTES = 32;
-/** Enough to tell two clusters apart, but not to find the token's page. */
-const TOKEN_DIGITS = 12;
 
+type Purpose = "peer CA" | "client CA";
+
+/** Everything that one side of a connection needs, in PEM. */
+export interface Identity {
+  /** The CAs to trust. */
+  readonly ca: string;
+  /** The certificate, followed by the rest of its chain. */
+  readonly cert: string;
+  readonly key: string;
+}
+
+/**
+ * If the key has a previous one, an identity trusts both CAs, and its chain has the new CA cross-signed by the old. It
+ * therefore works with machines that know only the old secret, and with those that know only the new one.
+ */
 export class DerivedAuthority {
+  readonly #purpose: Purpose;
   readonly #issuer: Issuer;
-  readonly #namePrefix: string;
+  readonly #trusted: readonly X509Certificate[];
+  readonly #crossCertificate: string;
 
-  constructor(tokenKey: TokenKey, purpose: "peer CA") {
-    this.#namePrefix = `quorate ${purpose} `;
-    const key = toPrivateKey(tokenKey.derive(purpose));
-    const commonName = this.#namePrefix + tokenKey.token.slice(0, TOKEN_DIGITS);
-    const pem = issueCertificate({ commonName, hosts: [], usages: "authority", key }, FOREVER, "self");
-    this.#issuer = { key, certificate: new X509Certificate(pem) };
+  constructor(tokenKey: TokenKey, purpose: Purpose) {
+    const request = describeAuthority(tokenKey, purpose);
+    const previous = tokenKey.previous && signItself(describeAuthority(tokenKey.previous, purpose));
+    this.#purpose = purpose;
+    this.#issuer = signItself(request);
+    this.#trusted = [this.#issuer, previous].flatMap((issuer) => issuer?.certificate ?? []);
+    this.#crossCertificate = previous === undefined ? "" : issueCertificate(request, FOREVER, previous);
   }
 
-  /** Returns a new key, its certificate and the CA's certificate, in PEM. */
-  issue(request: Omit<CertificateRequest, "key">): Readonly<Record<"ca" | "cert" | "key", string>> {
-    const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  /** @param request Without a key, it gets a new one. */
+  issue(request: Omit<CertificateRequest, "key"> & { readonly key?: KeyObject }, period = FOREVER): Identity {
+    const key = request.key ?? generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
     return {
-      ca: this.#issuer.certificate.toString(),
-      cert: issueCertificate({ ...request, key: privateKey }, FOREVER, this.#issuer),
-      key: String(privateKey.export({ type: "pkcs8", format: "pem" })),
+      ca: this.#trusted.join(""),
+      cert: issueCertificate({ ...request, key }, period, this.#issuer) + this.#crossCertificate,
+      key: String(key.export({ type: "pkcs8", format: "pem" })),
     };
+  }
+
+  /** Whether these are the CAs that an identity trusts, no more and no fewer. */
+  matches(authorities: readonly X509Certificate[]): boolean {
+    return (
+      authorities.length === this.#trusted.length &&
+      this.#trusted.every(({ publicKey }, at) => authorities[at]?.publicKey.equals(publicKey))
+    );
   }
 
   /** Whether the certificate claims to come from another token's CA. This only explains a rejection, and proves nothing. */
   // oxlint-disable-next-line no-useless-default-assignment -- Node returns undefined for an empty name
   isFromOtherToken({ issuer = "" }: X509Certificate): boolean {
-    return issuer.startsWith(`CN=${this.#namePrefix}`) && issuer !== this.#issuer.certificate.subject;
+    return (
+      issuer.startsWith(`CN=quorate ${this.#purpose} `) &&
+      !this.#trusted.some(({ subject }) => subject === issuer)
+    );
   }
+}
+
+function describeAuthority(tokenKey: TokenKey, purpose: Purpose): CertificateRequest {
+  const commonName = `quorate ${purpose} ${abbreviateToken(tokenKey.token)}`;
+  return { commonName, hosts: [], usages: "authority", key: toPrivateKey(tokenKey.derive(purpose)) };
+}
+
+function signItself(request: CertificateRequest): Issuer {
+  return { key: request.key, certificate: new X509Certificate(issueCertificate(request, FOREVER, "self")) };
 }
 
 function toPrivateKey(seed: Buffer): KeyObject {

@@ -3,7 +3,9 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { isMap, parseDocument, stringify } from "yaml";
-import { AGENT_FLAG_NAMES, looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
+import type { JoinUrlFlags } from "#client/signed/find-join-url.ts";
+import { isSigned, requireJoinUrl } from "#client/signed/join-url.ts";
+import { AGENT_FLAG_NAMES } from "#etcd/config/agent-only.ts";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
@@ -13,9 +15,11 @@ import { assert } from "#lib/assert.ts";
 import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
 import { type FlagTable, flagsOf, isSwitch, variableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, readCommandLine } from "#lib/flags/parse.ts";
-import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
-import { hasJoinSecret } from "#lib/hide-secrets.ts";
+import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#lib/flags/secret-flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { containsSecret } from "#wire/signed/secret-checksum.ts";
+import { chooseDiscovery, type Discovery } from "./choose-discovery.ts";
+import { addFileSettings, type EtcdFile, getFileSetting, toSection } from "./etcd-file.ts";
 import { JOIN_FLAGS } from "./join-flags.ts";
 
 export interface Launch {
@@ -24,10 +28,14 @@ export interface Launch {
   readonly environment: Environment;
 }
 
+/** Settings that the agent adds to the operator's, by flag name. */
+export type SuppliedSettings = Readonly<Record<string, string | boolean>>;
+
 /** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
 const READ =
   /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
+const DISCOVERY_KINDS = ["discovery", "discovery-srv", "discovery-token"];
 /** A cluster that was adopted may still have the settings that it began with. */
 const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
 /** The flags of `quorate join` that may also stand among etcd's settings. */
@@ -51,10 +59,9 @@ interface Argument {
 }
 
 export class EtcdCommand {
-  /** Its `discovery` is safe to show, because it has no secret. */
+  /** Its `discovery` is safe to show. For a join URL it is the token's page, or empty if the URL is damaged or in a file. */
   readonly config: NodeConfig;
-  /** The text after the "#" of the discovery URL, unchecked. */
-  readonly secret: string | undefined;
+  readonly discovery: Discovery;
   /** The flags of `quorate join` that are among etcd's settings. */
   readonly agentFlags: GivenFlags;
   /** All other settings, as `readNodeConfig` accepts them. `file` is the text of the configuration file. */
@@ -62,36 +69,39 @@ export class EtcdCommand {
   readonly #arguments: readonly Argument[];
   readonly #environment: Environment;
   /** With a configuration file, etcd ignores all flags and variables. */
-  readonly #file: ReadonlyMap<string, unknown> | undefined;
+  readonly #file: EtcdFile | undefined;
+  readonly #supplied: SuppliedSettings;
+  readonly #rebuild: (supplied: SuppliedSettings) => EtcdCommand;
   /** Whether `--force-new-cluster` is set beside a join URL. It would remove the other members at every start. */
   readonly #isForced: boolean;
 
-  /** @param discovery Overrides etcd's own setting, unless it is empty. @throws RefusedError */
-  constructor({ argv, environment }: Launch, discovery: string, readFile = readConfigFile) {
-    this.#arguments = splitArguments(argv);
+  /** @param own The flags of `quorate join`, which override etcd's settings. @throws RefusedError */
+  constructor(
+    { argv, environment }: Launch,
+    own: JoinUrlFlags,
+    readFile = readConfigFile,
+    supplied: SuppliedSettings = {},
+  ) {
+    this.#arguments = splitArguments(argv).filter(({ name }) => !Object.hasOwn(supplied, name));
     const query = this.#arguments.find(({ name }) => name === "help" || name === "version");
     if (query !== undefined)
       throw new UsageError(`etcd would not start with --${query.name}`, {
         advice: "run it without `quorate join`",
       });
-    const stray = this.#arguments.find(
-      ({ name, words }) => !DISCOVERY.test(name) && words.some(hasJoinSecret),
-    );
-    if (stray !== undefined)
-      throw new UsageError(`etcd would log the secret in ${stray.words.join(" ")}`, {
-        advice: "give the join URL to --discovery",
-      });
     this.#environment = environment;
     const path = this.#flag("config-file");
-    this.#file = path === "" ? undefined : parseFile(path, readFile(path));
+    const fileText = path === "" ? "" : readFile(path);
+    if (path === "") this.#environment = { ...environment, ...toVariables(supplied) };
+    else this.#file = addFileSettings(parseFile(path, fileText), supplied);
+    this.#supplied = supplied;
+    this.#rebuild = (more) => new EtcdCommand({ argv, environment }, own, () => fileText, more);
+    this.#rejectStraySecret();
     this.agentFlags = this.#readAgentFlags();
-    const given = discovery || this.#setting("discovery");
-    // Tools that encode URLs turn "#" into "%23", which would be sent to the service as a part of the path.
-    const [url = "", ...fragment] = given.split(/#|(?<=[0-9a-f]{48}\/*)%23/);
-    this.secret = fragment.join("#") || undefined;
-    const isSigned = looksLikeJoinUrl(given);
-    const settings = given === "" ? {} : { discovery: isSigned ? STAND_IN_URL : url };
-    const ignoresBeginning = discovery !== "" && looksLikeJoinUrl(url);
+    this.discovery = this.#chooseDiscovery(own);
+    const { text = "", hasJoinUrl, source } = this.discovery;
+    const url = hasJoinUrl ? findPageUrl(text) : text;
+    const settings = hasJoinUrl || text !== "" ? { discovery: hasJoinUrl ? STAND_IN_URL : text } : {};
+    const ignoresBeginning = hasJoinUrl && source !== "etcd";
     const keeps = (name: string): boolean =>
       !Object.hasOwn(AGENT_FLAGS, name) && !(ignoresBeginning && OTHER_BEGINNINGS.test(name));
     this.memberSettings = {
@@ -100,24 +110,33 @@ export class EtcdCommand {
     };
     const reads = (name: string): boolean =>
       keeps(name) && (READ.test(name) || Object.hasOwn(OWN_FLAGS, name));
-    const read = this.#edit((name) => reads(name) && Object.hasOwn(NODE_FLAGS, name), settings);
-    const file = this.#editFile(reads, settings);
-    const flags = file === undefined ? read.argv : ["--config-file", path];
-    const command = readNodeConfig(flags, read.environment, silentLogger, undefined, () => file ?? "");
-    assert(command.type === "run", () => "--help and --version are not read");
-    this.config = { ...command.config, discovery: url };
-    this.#isForced = this.config.forceNewCluster && isSigned;
+    this.config = { ...this.#parse(reads, settings), discovery: url };
+    this.#isForced = this.config.forceNewCluster && hasJoinUrl;
+  }
+
+  /** Whether a side has a certificate file or automatic TLS. @param prefix `peer-`, or empty for the clients' side. */
+  hasCertificate(prefix: string): boolean {
+    const isAutomatic = /^(?:1|t|true)$/i.test(this.readSetting(`${prefix}auto-tls`));
+    return isAutomatic || this.readSetting(`${prefix}cert-file`) !== "";
+  }
+
+  /** Returns the command with those of the settings that the operator has not set. Empty ones are skipped. */
+  supply(settings: SuppliedSettings): EtcdCommand {
+    const missing = Object.entries(settings).filter(
+      ([name, value]) => value !== "" && this.readSetting(name) === "",
+    );
+    return missing.length === 0 ? this : this.#rebuild({ ...this.#supplied, ...Object.fromEntries(missing) });
   }
 
   /**
    * etcd ignores discovery in a file once it has data. So a file is copied only if it has a secret, which etcd would
-   * log, or a setting that the member would reject.
+   * log, or a setting that the member would reject, or if the agent has supplied settings.
    * @param folder Receives the copy, unless its disk is full, which must not prevent a start.
    */
   forRestart(folder: string): Launch {
-    const discovery = this.#editFile((name) => DISCOVERY.test(name), {}) ?? "";
-    const hasJoinUrl = hasJoinSecret(discovery) || looksLikeJoinUrl(this.#setting("discovery"));
-    if (!this.#isForced && !hasJoinUrl && this.agentFlags.size === 0)
+    const hasJoinUrl = isSigned(this.readSetting("discovery"));
+    const isComplete = Object.keys(this.#supplied).length === 0;
+    if (isComplete && !this.#isForced && !hasJoinUrl && this.agentFlags.size === 0)
       return withoutAgentVariables(this.#edit(isForMember, {}));
     try {
       return this.withSettings({}, folder);
@@ -148,18 +167,72 @@ export class EtcdCommand {
     return withoutAgentVariables({ argv: [...argv, `--config-file=${path}`], environment });
   }
 
+  /**
+   * The parser rejects https without a certificate, but with a join URL the agent may still supply one. Automatic TLS
+   * stands in for it here. If none is supplied, the member's trial start reports that.
+   */
+  #parse(reads: (name: string) => boolean, given: SuppliedSettings): NodeConfig {
+    const lacksCertificate = (prefix: string): boolean =>
+      this.discovery.hasJoinUrl && !this.hasCertificate(prefix);
+    const settings = {
+      ...given,
+      ...(lacksCertificate("") && { "auto-tls": true }),
+      ...(lacksCertificate("peer-") && { "peer-auto-tls": true }),
+    };
+    const { argv, environment } = this.#edit(
+      (name) => reads(name) && Object.hasOwn(NODE_FLAGS, name),
+      settings,
+    );
+    const file = this.#editFile(reads, settings);
+    const flags = file === undefined ? argv : ["--config-file", this.#flag("config-file")];
+    const command = readNodeConfig(flags, environment, silentLogger, undefined, () => file ?? "");
+    assert(command.type === "run", () => "--help and --version are not read");
+    const { clientTls, peerTls } = command.config;
+    return {
+      ...command.config,
+      clientTls: { ...clientTls, autoTls: clientTls.autoTls && !lacksCertificate("") },
+      peerTls: { ...peerTls, autoTls: peerTls.autoTls && !lacksCertificate("peer-") },
+    };
+  }
+
+  #chooseDiscovery({ discovery = "", secretFile }: JoinUrlFlags): Discovery {
+    const isWritten = (name: string): boolean =>
+      this.#file !== undefined || this.#arguments.some((each) => each.name === name);
+    return chooseDiscovery({
+      flag: discovery,
+      secretFile: secretFile || this.readSetting("secret-file"),
+      variable: this.#environment[JOIN_URL_VARIABLE] ?? "",
+      etcd: this.readSetting("discovery"),
+      isEtcdExplicit: DISCOVERY_KINDS.some((name) => isWritten(name) && this.readSetting(name) !== ""),
+    });
+  }
+
+  /** etcd logs its settings, and some of them go to the service or to a name server. */
+  #rejectStraySecret(): void {
+    const names = [...(this.#file?.keys() ?? Object.keys(WRAPPED_FLAGS))];
+    const settings = names.map((name) => ({ name, words: [this.readSetting(name)] }));
+    const stray = [...this.#arguments, ...settings].find(
+      ({ name, words }) => name !== "discovery" && name !== "secret-file" && words.some(containsSecret),
+    );
+    if (stray === undefined) return;
+    const place = stray.name === "" || containsSecret(stray.name) ? "its arguments" : `--${stray.name}`;
+    throw new UsageError(`etcd would log the join URL's secret, which is in ${place}`, {
+      advice: `remove it there, and set ${JOIN_URL_VARIABLE}`,
+    });
+  }
+
   #readAgentFlags(): GivenFlags {
     const words = Object.keys(AGENT_FLAGS).flatMap((name) => {
-      const value = this.#setting(name);
+      const value = this.readSetting(name);
       return value === "" ? [] : [`--${name}=${value}`];
     });
     return readCommandLine(AGENT_FLAGS, words, QUORATE_DIALECT).given;
   }
 
   /** Returns the text of a setting from the source that etcd would use, or "". */
-  #setting(name: string): string {
+  readSetting(name: string): string {
     if (this.#file === undefined) return this.#flag(name);
-    const value: unknown = this.#file.get(name) ?? "";
+    const value: unknown = getFileSetting(this.#file, name) ?? "";
     return typeof value === "string" ? value : stringify(value, YAML).trim();
   }
 
@@ -169,27 +242,28 @@ export class EtcdCommand {
   }
 
   /** A setting also removes its flag, because etcd refuses to start with both a flag and its variable. */
-  #edit(keeps: (name: string) => boolean, settings: Readonly<Record<string, string>>): Launch {
+  #edit(keeps: (name: string) => boolean, settings: SuppliedSettings): Launch {
     const kept = this.#arguments.filter(({ name }) => keeps(name) && !Object.hasOwn(settings, name));
     const variables = Object.entries(this.#environment).filter(([variable]) => keeps(toFlagName(variable)));
-    const added = Object.entries(settings).map(
-      ([name, value]) => [variableName(name, ETCD_PREFIX), value] as const,
-    );
     return {
       argv: kept.flatMap(({ words }) => words),
-      environment: Object.fromEntries([...variables, ...added]),
+      environment: { ...Object.fromEntries(variables), ...toVariables(settings) },
     };
   }
 
-  #editFile(
-    keeps: (name: string) => boolean,
-    settings: Readonly<Record<string, string>>,
-  ): string | undefined {
+  #editFile(keeps: (name: string) => boolean, settings: SuppliedSettings): string | undefined {
     if (this.#file === undefined) return undefined;
-    return stringify(
-      { ...Object.fromEntries([...this.#file].filter(([key]) => keeps(key))), ...settings },
-      YAML,
-    );
+    const kept = new Map([...this.#file].filter(([key]) => keeps(key)));
+    return stringify(Object.fromEntries(addFileSettings(kept, settings)), YAML);
+  }
+}
+
+function findPageUrl(joinUrl: string): string {
+  try {
+    return requireJoinUrl(joinUrl).url;
+  } catch {
+    // `readTokenKey` reports the damage when the key is needed, because a member with data starts without it.
+    return "";
   }
 }
 
@@ -199,9 +273,16 @@ function isForMember(name: string): boolean {
 
 function withoutAgentVariables({ argv, environment }: Launch): Launch {
   const kept = Object.entries(environment).filter(
-    ([name, value = ""]) => name !== SECRET_VARIABLE && !AGENT_VARIABLES.has(name) && !hasJoinSecret(value),
+    ([name, value = ""]) =>
+      !SECRET_VARIABLES.has(name) && !AGENT_VARIABLES.has(name) && !containsSecret(value),
   );
   return { argv, environment: Object.fromEntries(kept) };
+}
+
+function toVariables(settings: SuppliedSettings): Environment {
+  return Object.fromEntries(
+    Object.entries(settings).map(([name, value]) => [variableName(name, ETCD_PREFIX), String(value)]),
+  );
 }
 
 /** Maps `ETCD_DATA_DIR` to `data-dir`, and other programs' variables to an empty name. */
@@ -225,11 +306,10 @@ function splitArguments(argv: readonly string[]): readonly Argument[] {
   return all;
 }
 
-function parseFile(path: string, text: string): ReadonlyMap<string, unknown> {
+function parseFile(path: string, text: string): EtcdFile {
   const document = parseDocument(text, YAML);
   const problem =
     document.errors[0]?.message.split("\n")[0] ?? (isMap(document.contents) ? "" : "expected KEY: VALUE");
   if (problem !== "") throw new UsageError(`cannot read etcd's configuration file ${path}: ${problem}`);
-  // Go ignores the case of keys.
-  return new Map(Object.entries(document.toJS() as object).map(([key, value]) => [key.toLowerCase(), value]));
+  return toSection(document.toJS());
 }

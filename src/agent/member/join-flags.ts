@@ -10,6 +10,7 @@ import {
   integer,
   type MergedGroups,
   text,
+  withoutVariable,
 } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
@@ -24,7 +25,7 @@ const WEEK_MS = 7 * 86_400_000;
 export const JOIN_FLAGS = {
   Joining: {
     discovery: text(
-      "join URL or discovery URL; defaults to etcd's own --discovery or --discovery-token",
+      "join URL or discovery URL; defaults to QUORATE_JOIN_URL, or to etcd's own --discovery or --discovery-token",
       "",
       "URL",
     ),
@@ -38,6 +39,9 @@ export const JOIN_FLAGS = {
     "join-only": boolean("never found a cluster, only join a running one; needs a join URL"),
     rejoin: boolean(
       "move damaged, foreign or removed members' data aside, and join as a new member; needs a join URL",
+    ),
+    "allow-less-protection": boolean(
+      "join even with plain URLs or without client authentication where other members have more",
     ),
     "agent-port": integer(
       "HTTPS port for the other agents and for `quorate status`; needs a join URL",
@@ -53,6 +57,28 @@ export const JOIN_FLAGS = {
     ),
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print the decision and its reasons, and change nothing"),
+  },
+  "This machine": {
+    address: text(
+      "address, network or interface to advertise, and the only one to listen on; by default, advertise the address that routes to the cluster, and listen on all",
+      "",
+      "ADDRESS",
+    ),
+    // etcd has variables for these two, and QUORATE_DATA_DIR names the discovery service's directory.
+    name: withoutVariable(
+      text(
+        "member's name, unless etcd has one, for example in ETCD_NAME; defaults to the host name",
+        "",
+        "NAME",
+      ),
+    ),
+    "data-dir": withoutVariable(
+      text(
+        "data directory, unless etcd has one, for example in ETCD_DATA_DIR; defaults to NAME.etcd with --name, and otherwise to default.etcd",
+        "",
+        "DIR",
+      ),
+    ),
   },
   Backups: BACKUP_FLAGS,
   "Member API": ACCESS_FLAGS,

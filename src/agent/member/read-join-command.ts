@@ -1,11 +1,10 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
-import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, valuesOf } from "#lib/flags/parse.ts";
-import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
 import type { Credentials } from "./cluster-access.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
@@ -16,6 +15,8 @@ export interface JoinCommand {
   readonly settings: AgentSettings;
   /** False with an open token or SRV records, which only serve to bootstrap. */
   readonly hasJoinUrl: boolean;
+  /** `--address`, or empty. */
+  readonly address: string;
   /** For such a bootstrap, and for the proxy. */
   readonly config: NodeConfig;
   /** Whether the machine becomes a proxy if the cluster is full. */
@@ -30,9 +31,11 @@ export const WATCHDOG_MS_MIN = 3000;
 /** Neither reads nor checks the secret, because a member with data starts even if that is wrong. @throws UsageError */
 export function readJoinCommand(
   flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given">,
-  etcd: EtcdCommand,
+  wrapped: EtcdCommand,
   environment: Environment,
 ): JoinCommand {
+  const { address } = flags.values;
+  const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
   const inherited = Object.entries(flagsOf(JOIN_FLAGS)).filter(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
   );
@@ -48,9 +51,9 @@ export function readJoinCommand(
     ...(flags.given.has("name-server") && { nameServers: values.nameServer }),
     logFormat: values.logFormat,
   };
-  const { discovery: url } = config;
+  const { text: joinUrl, hasJoinUrl } = etcd.discovery;
   const { secretFile } = values;
-  const secret = etcd.secret ?? ((secretFile === "" && environment[SECRET_VARIABLE]) || undefined);
+  const previousJoinUrl = environment[PREVIOUS_JOIN_URL_VARIABLE] || undefined;
   const hasPort = flags.given.has("agent-port") || etcd.agentFlags.has("agent-port");
   const settings: AgentSettings = {
     member: toMemberSettings(config),
@@ -63,18 +66,19 @@ export function readJoinCommand(
       replaceAfterMs: values.replaceAfter,
       takesBackups: values.backupTo !== "",
     },
+    allowsLessProtection: values.allowLessProtection,
     agentPort: hasPort ? values.agentPort : undefined,
     backup: { to: values.backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
-    token: { url, secret, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
+    token: { joinUrl, previousJoinUrl, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
     nameServers: config.nameServers,
   };
-  // A secret beside an open token means a damaged URL, which must not found a cluster on the service's word.
-  const hasJoinUrl = url !== "" && (secret !== undefined || secretFile !== "" || looksLikeJoinUrl(url));
-  if (!hasJoinUrl) rejectSignedOnly(settings);
-  if (url === "" && config.discoverySrv === "" && config.discoveryV3 === undefined)
-    throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
+  if (joinUrl === "" && config.discoverySrv === "" && config.discoveryV3 === undefined)
+    throw new UsageError("the join URL is missing", {
+      advice: "set QUORATE_JOIN_URL, --secret-file or --discovery; `quorate new --signed` creates one",
+    });
+  if (!hasJoinUrl) rejectSignedOnly(settings, address);
   const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
-  return { etcd, settings, hasJoinUrl, config, fallsBackToProxy, watchdogMs: values.watchdog };
+  return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs: values.watchdog };
 }
 
 /** Drops the other flags, among which is the join URL. */
@@ -84,8 +88,9 @@ function toCredentials(values: JoinValues): Credentials {
 }
 
 /** Only a signed report says which cluster to join, and the keys for backups and for the port come from the secret. */
-function rejectSignedOnly({ policy, agentPort }: AgentSettings): void {
+function rejectSignedOnly({ policy, agentPort }: AgentSettings, address: string): void {
   const uses = {
+    "--address": address !== "",
     "--join-only": policy.joinOnly,
     "--rejoin": policy.rejoin,
     "--discovery-fallback wait": policy.isSpare,

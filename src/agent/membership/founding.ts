@@ -3,21 +3,27 @@
  * Every message is authentic, but the service chooses which ones it shows. Pure: the simulator runs this class against
  * a service that lies.
  */
+
 import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
-import { checkNoConflict, type Registrant } from "#client/registration/rules.ts";
+import type { Registrant } from "#client/registration/rules.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { formatId, memberId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
+import { checkFounderProtection } from "#wire/signed/judge-protection.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
   type Envelope,
+  REPLACED_MAX,
   type Report,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
+import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
+import { isTwin, supersedes } from "#wire/signed/supersedes.ts";
 import type { NonceMark } from "../ports/nonce-mark.ts";
+import { sharesUrl } from "../rules/decide-join.ts";
 import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */
@@ -46,6 +52,11 @@ export interface FoundingPorts {
   };
   /** `PeerProbe`: the views of the peers that answer. */
   readonly probe: { views(urls: readonly string[]): Promise<readonly PeerView[]> };
+  /** `FounderChecks`, with its errors. */
+  readonly checks: {
+    beforeRegistration(others: readonly SignedRegistration[]): Promise<void>;
+    beforeStart(others: readonly SignedRegistration[]): Promise<void>;
+  };
   readonly mark: NonceMark;
   /** `date` is this machine's time of day, in milliseconds since 1970. */
   readonly clock: JoinClock & { readonly date: () => number };
@@ -59,6 +70,7 @@ export interface PeerView {
 
 export interface Founder extends Registrant {
   readonly agentPort?: number | undefined;
+  readonly protection: Protection;
   readonly joinOnly: boolean;
 }
 
@@ -66,11 +78,10 @@ export type FoundingResult =
   | { readonly type: "found"; readonly cluster: InitialCluster }
   | { readonly type: "join"; readonly report: Report };
 
-/** `time` is the timestamp for the registration, in milliseconds since 1970. */
 export type FoundingStep =
   | FoundingResult
   | { readonly type: "wait"; readonly reason: string }
-  | { readonly type: "register"; readonly reason: string; readonly time: number };
+  | { readonly type: "register"; readonly reason: string };
 
 export class Founding {
   readonly #self: Founder;
@@ -95,8 +106,7 @@ export class Founding {
     const wait = waitLog(logger, clock.now);
     for (;;) {
       try {
-        let step = await this.#decide(await this.#readOrRestore());
-        if (step.type === "register") step = await this.#decide(await this.#register(step.time));
+        const step = await this.#advance();
         if (step.type === "join") mark.remove();
         if (step.type === "join" || step.type === "found") return step;
         this.#failures = 0;
@@ -119,15 +129,29 @@ export class Founding {
     }
   }
 
+  async #advance(): Promise<FoundingStep> {
+    const state = await this.#readOrRestore();
+    const step = await this.#decide(state);
+    if (step.type !== "register") return step;
+    await this.#ports.checks.beforeRegistration(this.#listOthers(state.registrations));
+    // The checks take time, in which the other founders may have gone on.
+    const current = await this.#readOrRestore();
+    const next = await this.#decide(current);
+    return next.type === "register" ? this.#decide(await this.#register(current.registrations)) : next;
+  }
+
   async #decide(state: TokenState): Promise<FoundingStep> {
     this.#remember(state);
+    this.#yieldToCopy(state);
     const descriptor = this.#descriptor;
     const { report } = this.#ports.token;
     const { registrations } = state;
     const nonce = this.#ports.mark.read();
-    const isListed = registrations.some((each) => each.nonce === nonce && this.#isTwin(each));
+    const own = registrations.find((each) => each.nonce === nonce);
+    const isListed = own !== undefined && isTwin(own, this.#self);
+    if (isListed) this.#registeredAt = own.time;
     if (descriptor !== undefined && registrations.length === descriptor.size) {
-      if (!isListed) this.#excluded ??= "other machines have registered as the founders";
+      if (!isListed) this.#excluded ??= describeExclusion(own);
       const cluster =
         this.#excluded ?? this.#outsideWindow(descriptor) ?? (await this.#found(descriptor, state));
       if (typeof cluster !== "string") return { type: "found", cluster };
@@ -141,14 +165,17 @@ export class Founding {
     // The window binds only founders. Any other machine stays, because a recovery may need its answer or its backups.
     if (this.#excluded !== undefined)
       return awaitReport(outside === undefined ? this.#excluded : `${outside}, ${this.#excluded}`);
-    if (outside === undefined && isListed)
+    if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
       return { type: "wait", reason: `${count}: ${namesOf(registrations)}` };
     // The token has just been completed, or the service has lost registrations.
     if ((await this.#ports.probe.views(urlsOf(registrations))).length > 0)
       return awaitReport(`only ${count}, but one of them already runs`);
     this.#ports.token.checkClock();
     if (outside !== undefined) throw this.#windowError(descriptor, outside, count);
-    return { type: "register", reason: count, time: this.#registrationTime(registrations) };
+    const others = this.#listOthers(registrations);
+    for (const other of others) checkDistinct(this.#self, other);
+    checkFounderProtection(this.#self.protection, others);
+    return { type: "register", reason: count };
   }
 
   /** @returns the cluster, or why this machine must not found it. */
@@ -157,6 +184,10 @@ export class Founding {
     const [names, urls] = [registrations.map(({ name }) => name), urlsOf(registrations)];
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
       return "the discovery service lists a name or a peer URL twice";
+    if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
+      return "the discovery service lists one machine twice";
+    const others = registrations.filter((each) => !isTwin(each, this.#self));
+    await this.#ports.checks.beforeStart(others);
     const cluster = initialCluster(registrations.map(valueFor), token);
     const [clusterId, own] = [foundCluster(cluster.members, token).id, memberId(this.#self.peerUrls, token)];
     const { report } = this.#ports.token;
@@ -175,27 +206,50 @@ export class Founding {
         return this.#excluded;
       }
     }
+    checkFounderProtection(this.#self.protection, others);
     // The machine may have been paused during the probe.
     return this.#outsideWindow(descriptor) ?? cluster;
   }
 
-  /** @throws RefusedError if another founder has this machine's name or peer URL. */
-  #registrationTime(registrations: readonly SignedRegistration[]): number {
-    const predecessor = registrations.find((each) => this.#isTwin(each) && each.time <= this.#registeredAt);
-    const others = registrations.filter((each) => each !== predecessor);
-    checkNoConflict(
-      this.#self,
-      others.map((each) => ({ value: valueFor(each) })),
+  /**
+   * Leaves out the registrations that this machine may replace: its disk's, and that of an earlier disk with its name and
+   * address. One that has replaced this process's own belongs to a running rival, so the two never take turns.
+   */
+  #listOthers(registrations: readonly SignedRegistration[]): readonly SignedRegistration[] {
+    const nonce = this.#ports.mark.read();
+    return registrations.filter(
+      (each) => each.time > this.#registeredAt || (each.nonce !== nonce && !isTwin(each, this.#self)),
     );
-    return Math.max(this.#ports.clock.date(), (predecessor?.time ?? 0) + 1);
   }
 
-  #register(time: number): Promise<TokenState> {
-    const { mark, token } = this.#ports;
-    const { name, peerUrls, agentPort } = this.#self;
+  #register(registrations: readonly SignedRegistration[]): Promise<TokenState> {
+    const { mark, token, clock } = this.#ports;
+    const { name, peerUrls, agentPort, protection } = this.#self;
     const nonce = mark.read() ?? mark.create();
+    const earlier = registrations.filter((each) => supersedes(each, { name, peerUrls, nonce, time: 0 }));
+    const time = Math.max(clock.date(), ...earlier.map((each) => each.time + 1));
+    const nonces = new Set(earlier.flatMap((each) => [...(each.replaces ?? []), each.nonce]));
+    nonces.delete(nonce);
+    const replaces = nonces.size === 0 ? undefined : [...nonces].slice(-REPLACED_MAX);
     this.#registeredAt = time;
-    return token.post({ purpose: "registration", time, name, peerUrls, nonce, agentPort });
+    return token.post({
+      purpose: "registration",
+      time,
+      name,
+      peerUrls,
+      nonce,
+      replaces,
+      agentPort,
+      protection,
+    });
+  }
+
+  /** If a copy of this disk has taken over the registration, this machine goes on as a new one. */
+  #yieldToCopy({ registrations }: TokenState): void {
+    const { mark } = this.#ports;
+    const nonce = mark.read();
+    const own = registrations.find((each) => each.nonce === nonce);
+    if (own !== undefined && own.time > this.#registeredAt && !isTwin(own, this.#self)) mark.remove();
   }
 
   /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */
@@ -237,10 +291,6 @@ export class Founding {
     );
   }
 
-  #isTwin(other: Registrant): boolean {
-    return valueFor(other) === valueFor(this.#self);
-  }
-
   #pauseMs(): number {
     const { clock, token } = this.#ports;
     const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
@@ -257,6 +307,27 @@ function reasonToWait(error: unknown): string {
   // The service gives the same advice for an unknown token.
   if (hasCode(error, "token_unknown")) return messageOf(error);
   return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
+}
+
+/** @throws RefusedError if the other founder has this machine's name or one of its peer URLs. */
+function checkDistinct(self: Registrant, other: Registrant): void {
+  const founder = `founder ${other.name} has registered at ${other.peerUrls.join(",")}`;
+  const ifSame =
+    "if that was this machine with another disk, start it with that name and address, or start all founders with a new join URL from `quorate new --signed`";
+  if (other.name === self.name)
+    throw new RefusedError("duplicate_name", `duplicate name: ${founder}`, {
+      advice: `give this machine another --name, which defaults to the host name; ${ifSame}`,
+    });
+  if (sharesUrl(other, self))
+    throw new RefusedError("duplicate_url", `duplicate url: ${founder}`, {
+      advice: `give this machine another address, or first restart ${other.name} if it has moved; ${ifSame}`,
+    });
+}
+
+/** @param own The registration of this machine's disk in a complete token. */
+function describeExclusion(own: Registrant | undefined): string {
+  if (own === undefined) return "other machines have registered as the founders";
+  return `the token was completed while this machine was ${valueFor(own)}, so it can found the cluster only with that name and address`;
 }
 
 function awaitReport(reason: string, advice = ""): FoundingStep {

@@ -1,5 +1,7 @@
 /** Gets this machine added to a running cluster, to fill a vacancy or to replace a dead member. */
+
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Clock, Machine } from "../ports/machine.ts";
 import type { MemberNetwork, OpenCluster } from "../ports/network.ts";
 import type { Newcomer } from "../rules/decide-join.ts";
@@ -8,8 +10,10 @@ import type { JoinTarget } from "../rules/next-step.ts";
 import type { Admission } from "../rules/survey.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { closing } from "../support/closing.ts";
-import type { JoinLogger } from "../support/wait-log.ts";
-import { type Entry, Replacement } from "./replacement.ts";
+import { type JoinLogger, waitLog } from "../support/wait-log.ts";
+import { checkMachine, checkNoProxy } from "./checks/check-machine.ts";
+import { NewcomerChecks } from "./checks/newcomer-checks.ts";
+import { type Entry, type EntryChecks, poll, Replacement } from "./replacement.ts";
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */
 export type Start =
@@ -38,13 +42,24 @@ export async function joinCluster(
   signal: AbortSignal,
 ): Promise<Start> {
   const { machine, token, askAgent } = context;
-  if (machine.policy.isProxy) {
-    const members = getTarget().members.map((each) => ({ ...each, id: BigInt(`0x${each.id}`) }));
-    return { type: "full", reason: AS_PROXY, cluster: existingCluster(members, token.name) };
-  }
   const network = machine.openMembers(askAgent, signal);
   const clock = machine.clock(signal);
-  await machine.member.tryStart(signal);
+  const checks = new NewcomerChecks(context, network, signal);
+  if (machine.policy.isProxy) {
+    const wait = waitLog(logger, clock.now);
+    const startProxy = async (): Promise<Start> => {
+      const members = listMembers(getTarget());
+      await checks.checkProxy(members);
+      return { type: "full", reason: AS_PROXY, cluster: existingCluster(members, token.name) };
+    };
+    return poll(clock, ({ message }) => wait(message), startProxy);
+  }
+  checkNoProxy(machine, getTarget().members);
+  await checkMachine(context, signal);
+  const entryChecks: EntryChecks = {
+    beforeStep: (seen, step) => checks.beforeStep(seen, step),
+    afterFailedSurvey: () => checks.diagnose(listMembers(getTarget())),
+  };
 
   const enter = async (): Promise<Entry> => {
     const { size } = getTarget();
@@ -59,7 +74,9 @@ export async function joinCluster(
     const cluster = openTarget(network, getTarget);
     const replacement = new Replacement(cluster, { now: clock.now, sleep }, logger);
     try {
-      return await closing(cluster, signal, () => replacement.enter(toNewcomer(machine, size), readSize));
+      return await closing(cluster, signal, () =>
+        replacement.enter(toNewcomer(machine, size), readSize, entryChecks),
+      );
     } catch (error) {
       if (error instanceof Resized) return enter();
       throw error;
@@ -75,6 +92,12 @@ export async function joinCluster(
   await awaitAgreement(network, entry, clock);
   const self = { id: entry.memberId, name: machine.contact.name };
   return { type: "existing", cluster: existingCluster(entry.members, token.name, self) };
+}
+
+/** After a recovery, a target may list a member twice. The later entry is the newer one. */
+export function listMembers({ members }: JoinTarget): readonly Member[] {
+  const byId = new Map(members.map((each) => [each.id, { ...each, id: BigInt(`0x${each.id}`) }]));
+  return [...byId.values()];
 }
 
 export function openTarget(network: MemberNetwork, getTarget: () => JoinTarget): OpenCluster {

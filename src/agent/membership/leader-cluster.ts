@@ -1,4 +1,4 @@
-/** Implements ShrinkingCluster through one connection to the leader, which it finds at the client URLs of a signed report. */
+/** Implements ShrinkingCluster through one connection to the leader, which it finds at the members' client URLs. */
 
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
@@ -7,12 +7,12 @@ import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Report } from "#wire/signed/messages.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { votersOf } from "../rules/decide-join.ts";
 import type { Roster } from "../rules/decide-leave.ts";
 import { LEFT_KEY, withLeft } from "../rules/join-record.ts";
+import type { ClusterMembers } from "../rules/machine-status.ts";
 import type { JoinLock } from "../rules/survey.ts";
 import type { ShrinkingCluster } from "./departure.ts";
 import { MemberLink } from "./member-link.ts";
@@ -29,7 +29,7 @@ export class LeaderCluster implements ShrinkingCluster {
   readonly #stuck = new StuckLeader(() => performance.now());
   #isClosed = false;
 
-  constructor({ clusterId, members }: Report, access: OperatorAccess) {
+  constructor({ clusterId, members }: ClusterMembers, access: OperatorAccess) {
     this.#clusterId = BigInt(`0x${clusterId}`);
     this.#members = members.map((member) => ({ ...member, id: BigInt(`0x${member.id}`) }));
     this.#access = access;
@@ -90,9 +90,13 @@ export class LeaderCluster implements ShrinkingCluster {
     const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#prove(member));
     const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
       const reasons = errors.map(messageOf).join("; ");
-      const isLeaderless = errors.some(
-        ({ cause }: Error) => classifyClientFailure(cause).cause === "no-leader",
-      );
+      const causes = errors.map(({ cause }: Error) => classifyClientFailure(cause).cause);
+      const isLeaderless = causes.includes("no-leader");
+      if (2 * causes.filter((cause) => cause === "client-certificate").length > voters.length)
+        throw new EnvironmentError(
+          "certificate_rejected",
+          `the TLS handshake with the members failed: ${reasons}`,
+        );
       throw new EnvironmentError(
         isLeaderless ? "no_leader" : "unavailable",
         `no member that has a leader answers: ${reasons}`,

@@ -1,9 +1,11 @@
 /** Implements MemberNetwork with real connections. */
+
 import { setMaxListeners } from "node:events";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { clusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import type { AskAgent, MemberNetwork } from "../ports/network.ts";
+import { observeProtection } from "./checks/observe-protection.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
 
 /** Sends nothing yet. @throws UsageError or EnvironmentError for unusable credentials. */
@@ -18,6 +20,7 @@ export function openMemberNetwork(
   return {
     views: (urls) => probe.views(urls),
     isServing: (member) => probe.isServing(member),
+    observeProtection: (member) => observeProtection(member, access, settings.member.derivedTls),
     openCluster: (location) => new EtcdCluster(location, access, probe),
   };
 }

@@ -1,17 +1,16 @@
 /** Connects `Founding` to a machine. */
+
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { untilAborted } from "../support/until-aborted.ts";
 import type { JoinLogger } from "../support/wait-log.ts";
+import { FounderChecks } from "./checks/founder-checks.ts";
 import { Founding, type FoundingPorts } from "./founding.ts";
 
 /** @throws RefusedError or EnvironmentError for unusable settings. */
-export function openFounding(
-  { machine, token, askAgent }: AgentContext,
-  logger: JoinLogger,
-  signal: AbortSignal,
-): Founding {
-  const { contact, policy, disk } = machine;
+export function openFounding(context: AgentContext, logger: JoinLogger, signal: AbortSignal): Founding {
+  const { machine, token, askAgent } = context;
+  const { contact, policy, protection, disk } = machine;
   checkMemberName(contact.name);
   // A slow service must not delay a freeze or a stop.
   const abortable: FoundingPorts["token"] = {
@@ -30,10 +29,11 @@ export function openFounding(
     checkClock: () => token.checkClock(),
   };
   return new Founding(
-    { ...contact, joinOnly: policy.joinOnly || policy.isProxy },
+    { ...contact, protection, joinOnly: policy.joinOnly || policy.isProxy },
     {
       token: abortable,
       probe: machine.openMembers(askAgent, signal),
+      checks: new FounderChecks(context, signal),
       mark: disk.mark,
       clock: machine.clock(signal),
       logger,

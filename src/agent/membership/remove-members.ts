@@ -1,12 +1,12 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
-import type { Report } from "#wire/signed/messages.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { labelOf } from "../rules/decide-join.ts";
+import type { ClusterMembers } from "../rules/machine-status.ts";
 import { clockUntil } from "../support/clock-until.ts";
 import { closing } from "../support/closing.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
@@ -16,8 +16,10 @@ import { LeaderCluster } from "./leader-cluster.ts";
 
 export interface Removal {
   readonly token: Reporter["token"];
-  readonly report: Report;
+  readonly cluster: ClusterMembers;
   readonly access: OperatorAccess;
+  /** What to do if the members and the command reject each other's certificates. */
+  readonly certificateAdvice: string;
   /** Aborts after `timeoutMs`. */
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
@@ -28,12 +30,15 @@ export interface Removal {
 /** @throws EnvironmentError timeout, or the errors of `work`. */
 export function removeMembers<T>(removal: Removal, work: (departure: Departure) => Promise<T>): Promise<T> {
   const { token, signal, timeoutMs, note } = removal;
-  const cluster = new LeaderCluster(removal.report, removal.access);
+  const cluster = new LeaderCluster(removal.cluster, removal.access);
   const print = (line: string): void => void process.stdout.write(`${printable(line)}\n`);
   let reason: EnvironmentError | undefined;
   let hasRemoved = false;
   const events: DepartureEvents = {
     waits(error) {
+      // Waiting would not change a certificate.
+      if (error.code === "certificate_rejected")
+        throw new EnvironmentError(error.code, error.problem, { advice: removal.certificateAdvice });
       if (signal.aborted || error.message === reason?.message) return;
       reason = error;
       note(`waiting: ${error.message}`);
@@ -71,14 +76,5 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
           note(`the token lists the change only after the members' next report: ${messageOf(error)}`),
         );
     }
-  });
-}
-
-/** @throws RefusedError incomplete, or the errors of `SignedToken`. */
-export async function lastReport(token: Reporter["token"]): Promise<Report> {
-  const { report } = await token.read();
-  if (report !== undefined) return report;
-  throw new RefusedError("incomplete", "the token's cluster has not reported yet", {
-    advice: "start its founders first",
   });
 }

@@ -6,6 +6,7 @@
 import type { Registrant } from "#client/registration/rules.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import {
   awaitLearner,
@@ -36,6 +37,13 @@ export type Entry =
   | ({ readonly type: "added" } & Admission)
   | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
 
+/** Each may throw an EnvironmentError to make the machine wait, or any other error to end the join. */
+export interface EntryChecks {
+  /** Runs outside the lock. */
+  beforeStep(seen: Observation, step: JoinDecision["type"]): Promise<void>;
+  afterFailedSurvey(): Promise<void>;
+}
+
 export class Replacement {
   readonly #cluster: RunningCluster;
   readonly #clock: JoinClock;
@@ -56,20 +64,25 @@ export class Replacement {
    * Waits, without a time limit, until this machine has been added or is not needed.
    * @param readSize Reads the token again under the lock, because a shrink lowers the size before it opens a vacancy.
    */
-  enter(self: Newcomer, readSize = () => Promise.resolve(self.size)): Promise<Entry> {
+  enter(self: Newcomer, readSize = () => Promise.resolve(self.size), checks?: EntryChecks): Promise<Entry> {
     const wait = waitLog(this.#logger, this.#clock.now);
     const onFailure = (error: EnvironmentError): void => {
       if (error.code === "unhealthy") this.#isAddRefused = true;
       wait(error.message);
     };
     return poll(this.#clock, onFailure, async () => {
-      const seen = await this.observe();
+      const seen = await this.observe().catch(async (error: unknown) => {
+        if (error instanceof EnvironmentError) await checks?.afterFailedSurvey();
+        throw error;
+      });
       const decision = this.#decide(self, seen);
       const { type, reason } = decision;
+      await checks?.beforeStep(seen, type);
       if (type === "full") return { type, reason, members: seen.members };
       if (type === "wait") {
         wait(reason, decision.leftMs);
         if (!(await this.#waitOut(seen, decision.leftMs))) return undefined;
+        await checks?.beforeStep(seen, "remove");
       }
       return locked(this.#cluster, async (lock) => {
         self = { ...self, size: await readSize() };
@@ -150,7 +163,7 @@ export class Replacement {
         this.#isAddRefused = false;
         // A machine that fails at every start would otherwise keep the place with ever new learners.
         if (member.isLearner && sharesUrl(member, self)) this.#yieldsUntilMs = this.#clock.now() + YIELD_MS;
-        this.#logger.info("removed a dead member", { member: labelOf(member), reason });
+        this.#logger.info(MSG.deadMemberRemoved, { member: labelOf(member), reason });
       }
     }
   }
@@ -160,7 +173,7 @@ export class Replacement {
     const admission = await this.#cluster.add(self.peerUrls, seen.hasLearners, this.#validMs(seen));
     // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
     await lock.write(recordOf("promote", self, seen));
-    this.#logger.info("added this machine to the cluster", {
+    this.#logger.info(MSG.machineAdded, {
       "member-id": formatId(admission.memberId),
       learner: seen.hasLearners,
     });

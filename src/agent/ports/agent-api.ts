@@ -1,7 +1,9 @@
 /** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
+
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Greeting } from "../rules/agent-state.ts";
 import type { Attempt } from "../rules/attempt.ts";
+import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
 import type { BackupOrigin, RecoveryOrder } from "../rules/recovery-request.ts";
@@ -13,10 +15,20 @@ export interface AgentApi {
   /** Also reads all data on the disk and lists the backups, which can take minutes. */
   inspect(query: InspectionQuery): Promise<MachineStatus>;
   greet(greeting: Greeting): Promise<Greeting>;
+  /** Calls the peer port and the agent's port of a machine that wants to join, and changes nothing. */
+  callBack(caller: CallBackRequest): Promise<CallBackResult>;
   /** Records the attempt durably, and resolves once the member has stopped. */
   freeze(attempt: Attempt): Promise<void>;
   /** Records the attempt durably, and drives it in the background. */
   recover(order: RecoveryOrder): Promise<void>;
+}
+
+export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {}
+
+/** A failure names the addresses and the reasons, for a person. It is absent if the port was reached. */
+export interface CallBackResult {
+  readonly peerFailure?: string | undefined;
+  readonly agentFailure?: string | undefined;
 }
 
 export interface InspectionQuery {

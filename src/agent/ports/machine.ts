@@ -1,5 +1,7 @@
 /** Everything outside the agent's own logic. agent.ts connects it to a real machine, and the simulator to a simulated one. */
+
 import type { Logger } from "#lib/log/logger.ts";
+import type { Protection } from "#wire/signed/protection.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { Disk } from "./disk.ts";
 import type { MemberProgram } from "./member-program.ts";
@@ -9,6 +11,7 @@ export interface Machine {
   /** Its `agentPort` may change, if the port could only be opened later. */
   readonly contact: Contact;
   readonly policy: JoinPolicy;
+  readonly protection: Protection;
   /** 16 random hex digits, which are new for each process. */
   readonly instance: string;
   /** quorate's version. */

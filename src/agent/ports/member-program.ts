@@ -3,8 +3,15 @@ import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
 
 export interface MemberProgram {
-  /** Lets the program check its flags, certificates and ports, without data. @throws RefusedError flags */
+  /** Lets the program check its flags, certificates and ports, without data. @throws RefusedError flags, listen_failed */
   tryStart(signal: AbortSignal): Promise<void>;
+  /**
+   * Answers at the stopped member's peer ports while `work` runs.
+   * @returns undefined, without running it, if only the member can open them, as in a container.
+   */
+  holdPeerPorts<T>(work: () => Promise<T>): Promise<T | undefined>;
+  /** The variable that would send the program's calls to this peer through an HTTP proxy. */
+  findProxyVariable(peerUrl: string): string | undefined;
   /** @throws EnvironmentError if the program cannot be run. */
   start(options: StartOptions): Promise<MemberProcess>;
 }

@@ -1,5 +1,7 @@
 /** The other machines, as an agent or an operator's command reaches them. */
+
 import type { Member } from "#etcd/members/member.ts";
+import type { Protection } from "#wire/signed/protection.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import type { PeerAnswer } from "../rules/machine-survey.ts";
 import type { RunningCluster } from "../rules/survey.ts";
@@ -23,6 +25,8 @@ export interface MemberNetwork {
   ): Promise<readonly { readonly clusterId: bigint; readonly members: readonly Member[] }[]>;
   /** Whether this very member runs, by its agent's word or by its own metrics. */
   isServing(member: Member): Promise<boolean>;
+  /** What the member's advertised URLs demand of a stranger. A side that does not answer is absent. */
+  observeProtection(member: Member): Promise<Partial<Protection>>;
   /** Sends nothing yet. */
   openCluster(location: ClusterLocation): OpenCluster;
 }

@@ -1,8 +1,11 @@
 /** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
+
 import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import { hasCode, isExpected, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { findWeakness } from "#wire/signed/judge-protection.ts";
+import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentApi } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
@@ -110,6 +113,7 @@ export class AttemptDriver {
       throw new RefusedError("not_recovered", "the plan rests on an answer that no machine repeats", {
         advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
       });
+    this.#checkProtection(before);
     if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
 
     this.#begin("freeze");
@@ -156,6 +160,19 @@ export class AttemptDriver {
     signal.throwIfAborted();
     store.update((state) => commitAttempt(state, id, lineage));
     logger.info("committed the recovery", { "cluster-id": clusterId, generation });
+  }
+
+  /** The first member sets the bar for all others, so a machine that has never been let in must not lower it. */
+  #checkProtection({ machines }: MachineSurvey): void {
+    const { contact, protection } = this.#local.machine;
+    if (this.#local.data !== undefined || protection.allowsLess) return;
+    for (const side of SIDES) {
+      const weakness = findWeakness(contact.name, protection, machines, side);
+      if (weakness === undefined) continue;
+      throw new RefusedError("less_protection", weakness.problem, {
+        advice: `on ${contact.name}, ${weakness.advice}, or set --allow-less-protection; then ${AGAIN}`,
+      });
+    }
   }
 
   #findMachines(signal: AbortSignal): Promise<MachineSurvey> {

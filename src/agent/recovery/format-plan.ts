@@ -14,6 +14,9 @@ import { formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
 import type { RecoverySource } from "../rules/recovery-source.ts";
 import { describeSilence } from "../rules/silent-members.ts";
 
+const USERS_GO_BACK =
+  "Users and roles go back too. If you enabled users after that backup, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+
 /** A smaller difference between two clocks is not worth the operator's attention. */
 const CLOCK_NOTICE_MS = 60_000;
 const UNITS = [
@@ -178,6 +181,7 @@ export function formatPlan(
   return [
     `${source.machine.name} will start a new cluster for ${plural(size, "member")} from ${describeSource(source, request)}${joining}.`,
     describeLoss(plan, request, now),
+    ...(source.backup === undefined ? [] : [USERS_GO_BACK]),
     `Clients get no answer until it runs${backsUp ? ", the present state is backed up first," : ","} and each machine keeps its present data in an aside-… folder.`,
   ];
 }

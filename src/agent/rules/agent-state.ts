@@ -13,6 +13,8 @@ const ABORTED_MAX = 32;
 export interface AgentState {
   /** The token with which the member last started. */
   readonly token?: string | undefined;
+  /** Its other token at that start, if the secret was being replaced. */
+  readonly previousToken?: string | undefined;
   readonly member?: RememberedMember | undefined;
   /** From before the member's last start. A start touches the files, which would make old data look new in a plan. */
   readonly lastWrite?: LastWrite | undefined;

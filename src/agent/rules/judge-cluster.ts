@@ -3,13 +3,14 @@ import type { MachineSurvey } from "./machine-survey.ts";
 import { checkCluster } from "./status/check-cluster.ts";
 import { checkMachine } from "./status/check-machine.ts";
 import { type TokenHints, viewCluster } from "./status/cluster-view.ts";
+import { judgeRotation, type Rotation } from "./status/judge-rotation.ts";
 import type { StatusFinding } from "./status/status-finding.ts";
 import { listRows, type StatusRow } from "./status/status-row.ts";
 
 /** Its texts quote other machines, so escape them before they reach a terminal. */
 export interface ClusterVerdict {
-  /** `degraded` if any finding is an error. */
-  readonly state: "healthy" | "degraded";
+  /** `degraded` if any finding is an error, and `unreachable` if no machine has answered, so that nothing is known. */
+  readonly state: "healthy" | "degraded" | "unreachable";
   /** Undefined until the cluster has formed. */
   readonly clusterId: string | undefined;
   /** The wanted number of voters. */
@@ -17,22 +18,29 @@ export interface ClusterVerdict {
   readonly rows: readonly StatusRow[];
   /** Errors come before warnings, and the cluster's come before a single machine's. */
   readonly findings: readonly StatusFinding[];
+  /** Set while the secret is being replaced. */
+  readonly rotation?: Rotation | undefined;
 }
 
 /** @param hints Empty if the discovery service was not asked. */
 export function judgeCluster(survey: MachineSurvey, hints: TokenHints): ClusterVerdict {
   const view = viewCluster(survey, hints);
+  const { rotation, findings: mistakes } = judgeRotation(view, hints.secrets ?? []);
   const found = [
+    // A missing secret explains most other findings.
+    ...mistakes,
     ...checkCluster(view, hints),
     ...survey.machines.flatMap((machine) => checkMachine(machine, view)),
   ];
   const errors = found.filter(({ severity }) => severity === "error");
   const warnings = found.filter(({ severity }) => severity === "warning");
+  const health = errors.length === 0 ? "healthy" : "degraded";
   return {
-    state: errors.length === 0 ? "healthy" : "degraded",
+    state: survey.machines.length === 0 ? "unreachable" : health,
     clusterId: view.clusterId,
     size: view.size,
     rows: listRows(view),
     findings: [...errors, ...warnings],
+    rotation,
   };
 }

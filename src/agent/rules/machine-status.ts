@@ -2,16 +2,20 @@
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
+import type { Protection } from "#wire/signed/protection.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
 import type { LogPosition } from "./log-position.ts";
+import type { SecretStatus } from "./status/secret-status.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {
   /** Random, and new for each process. It tells two addresses of one machine from two copies of one disk. */
   readonly instance: string;
   readonly activity: Activity;
+  /** By the member's settings, whether or not it runs. */
+  readonly protection?: Protection | undefined;
   /** Undefined if the machine has no data. */
   readonly data?: DataStatus | undefined;
   /** The data that the machine has moved aside. */
@@ -37,6 +41,8 @@ export interface MachineStatus extends Contact {
   readonly backups?: BackupListing | undefined;
   /** Whether the machine has `--backup-to`. */
   readonly takesBackups: boolean;
+  /** The current secret, and then the previous one while it is being replaced. */
+  readonly secrets?: readonly SecretStatus[] | undefined;
 
   /** quorate's version. */
   readonly version: string;

@@ -22,6 +22,8 @@ export interface ConnectionFailure {
   readonly type: "refused" | "timeout" | "certificate" | "stranger" | "error";
   /** A few words for a person, such as `connection refused`. */
   readonly text: string;
+  /** Set if the stranger seems to be an agent with another secret. */
+  readonly isOtherToken?: true;
 }
 
 export type PeerAnswer =

@@ -197,7 +197,7 @@ function checkPeerPorts(clusters: readonly KnownCluster[], request: RecoveryRequ
     type: "still-running",
     problem: `the cluster may still be serving, because the peer port of ${names} answers although the agent does not`,
     advice: isRejected
-      ? "a certificate is rejected, so renew any that has expired, and give this command one from the peer CA"
+      ? "a certificate is rejected, so renew any that has expired, and give this command one from the peer CA with --peer-cacert, --peer-cert and --peer-key"
       : "restart `quorate join` there, or open the agent's port, or stop whatever listens on that peer port",
   };
 }

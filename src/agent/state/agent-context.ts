@@ -1,13 +1,16 @@
 /** The state that the supervisor shares with the work that runs beside its member. */
+
 import type { Machine } from "../ports/machine.ts";
 import type { AskAgent } from "../ports/network.ts";
 import type { Lineage } from "../rules/lineage.ts";
 import type { MachineFault, MachineStatus } from "../rules/machine-status.ts";
 import type { TokenReader } from "../token/token-reader.ts";
+import type { AddressBook } from "./address-book.ts";
 
 export interface AgentContext {
   readonly machine: Machine;
   readonly token: TokenReader;
+  readonly addresses: Pick<AddressBook, "withPort">;
   /** For this machine's own member, it answers without the network. */
   readonly askAgent: AskAgent;
   /** The lineage of the member's cluster, if a recovery has founded that cluster. */
@@ -18,6 +21,7 @@ export interface AgentContext {
   readonly introducedUrls: readonly string[] | undefined;
   /** The upkeep keeps this current for the machine's status. */
   alarms: MachineStatus["alarms"];
+  readonly getFault: (kind: MachineFault["kind"]) => MachineFault | undefined;
   /** Shows a lasting failure in the machine's status, or clears it. One of the kind `report` is also announced. */
   readonly setFault: (kind: MachineFault["kind"], fault: Omit<MachineFault, "kind"> | undefined) => void;
 }

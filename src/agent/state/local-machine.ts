@@ -21,6 +21,7 @@ import {
   type MemberStatus,
   type StoredData,
 } from "../rules/machine-status.ts";
+import { describeSecret } from "../rules/status/secret-status.ts";
 import type { TokenReader } from "../token/token-reader.ts";
 import { AddressBook } from "./address-book.ts";
 import type { AgentContext } from "./agent-context.ts";
@@ -82,6 +83,8 @@ export class LocalMachine implements AgentContext {
       (member?.memberId === this.#identify()?.memberId ? member?.generation : undefined)
     );
   };
+
+  readonly getFault: AgentContext["getFault"] = (kind) => this.#faults.get(kind);
 
   readonly setFault: AgentContext["setFault"] = (kind, fault) => {
     if (fault === undefined) this.#faults.delete(kind);
@@ -225,6 +228,7 @@ export class LocalMachine implements AgentContext {
       ...toContact(contact),
       instance,
       activity: this.activity,
+      protection: this.machine.protection,
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),
       member: this.#member,
@@ -238,6 +242,9 @@ export class LocalMachine implements AgentContext {
       aborted,
       driving: this.driving,
       takesBackups: policy.takesBackups,
+      secrets: [this.token, this.token.previous].flatMap((each) =>
+        each ? describeSecret(each.name, each.report) : [],
+      ),
       version,
       freeBytes: disk.freeBytes(),
       freeWalBytes: disk.freeWalBytes(),

@@ -4,9 +4,9 @@ import { type ClusterView, isCurrent, nextReport, type ReportContent } from "#cl
 import { readIfKnown } from "#client/signed/read-if-known.ts";
 import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
 import type { Lineage } from "../rules/lineage.ts";
+import { formatSettings } from "./format-settings.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import { takeOver } from "./take-over.ts";
 import type { TokenPort } from "./token-reader.ts";
@@ -53,7 +53,7 @@ export function reportCluster(
     if (state !== undefined) memory.keep(state.report);
     if (memory.isDeleted)
       throw new RefusedError("token_retired", "the token was deleted", {
-        advice: 'to bring it back, run `quorate adopt --discovery "$JOIN_URL" --endpoints URL`',
+        advice: 'to bring it back, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL`',
       });
     const cluster = await readCluster();
     const { clusterId } = memory.report ?? cluster;
@@ -64,7 +64,7 @@ export function reportCluster(
         `the token follows cluster ${clusterId}, but this member belongs to cluster ${cluster.clusterId}`,
         {
           advice:
-            'if this cluster has replaced that one, run `quorate adopt --discovery "$JOIN_URL" --endpoints URL --yes`',
+            'if this cluster has replaced that one, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL --yes`',
         },
       );
     const next = { ...nextReport(cluster, memory.report, state?.report, state?.descriptor), ...takeover };
@@ -84,16 +84,14 @@ export function reportCluster(
 }
 
 /** The service takes a token's settings only when it creates the token, so the command must repeat them. */
-function explainLoss(cause: unknown, { label, domain, clientPort, srvName }: TokenSettings): never {
+function explainLoss(cause: unknown, settings: TokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
-  const flags = Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName })
-    .map(([name, value]) => (value === undefined ? "" : ` --${name} ${shellQuoted(String(value))}`))
-    .join("");
+  const flags = ["--access-key-file FILE", ...formatSettings(settings)].join(" ");
   throw new RefusedError(
     "key_required",
     "the discovery service has lost the token, and needs a key to create it again",
     {
-      advice: `run \`quorate adopt --discovery "$JOIN_URL" --endpoints URL --access-key-file FILE${flags}\` once`,
+      advice: `run \`quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL ${flags}\` once`,
       cause,
     },
   );

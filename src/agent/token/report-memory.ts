@@ -18,16 +18,27 @@ export interface ReportMemory {
 
 /** The file's name in the agent's folder. */
 export const REPORT_FILE = "quorate-report.json";
+const PREVIOUS_REPORT_FILE = "previous-report.json";
 
 /**
  * Ignores a file that is damaged or belongs to another token.
  * @param directory The agent's folder, which is created when needed. Without one, nothing is stored.
- * @param options A read-only memory loads the file but never writes it, as a dry run requires.
+ * @param options A read-only memory loads the file but never writes it, as a dry run requires. The previous
+ *   token, whose secret is being replaced, has a file of its own.
  * @returns a memory whose `keep` throws EnvironmentError disk_error, but still keeps the report while the process lives.
  */
-export function reportMemory(token: string, directory?: string, { isReadOnly = false } = {}): ReportMemory {
-  const file = directory === undefined ? undefined : join(directory, REPORT_FILE);
-  let kept = (file === undefined ? undefined : load(token, file)) ?? { report: undefined, isDeleted: false };
+export function reportMemory(
+  token: string,
+  directory?: string,
+  { isReadOnly = false, isPrevious = false } = {},
+): ReportMemory {
+  const names = [REPORT_FILE, PREVIOUS_REPORT_FILE];
+  const files = directory === undefined ? [] : names.map((name) => join(directory, name));
+  const file = files[isPrevious ? 1 : 0];
+  // The token may have had the other role at the last start.
+  const stored = (isPrevious ? files.toReversed() : files).flatMap((each) => load(token, each) ?? []);
+  const newest = trustedReport(stored[0]?.report, stored[1]?.report);
+  let kept = stored.find(({ report }) => report === newest) ?? { report: undefined, isDeleted: false };
   return {
     get report() {
       return kept.report;

@@ -4,6 +4,7 @@ import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { hasCode, isExpected } from "#lib/errors.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentState } from "../rules/agent-state.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { ReportMemory } from "./report-memory.ts";
 
@@ -17,9 +18,11 @@ export type TokenPort = Pick<
 
 /** It can stand in for a `SignedToken`, and has the same errors. */
 export class TokenReader implements TokenPort {
-  /** The token, which is known even if the secret is wrong. */
+  /** The token. With a damaged join URL it is the one that the machine remembers, or else empty. */
   readonly name: string;
   readonly memory: ReportMemory;
+  /** The token whose secret is being replaced. It gets reports, but no decision rests on it, as its secret may have leaked. */
+  readonly previous: TokenReader | undefined;
   /** Called after each response. */
   onChange: () => void = () => undefined;
   readonly #open: () => TokenPort;
@@ -30,9 +33,16 @@ export class TokenReader implements TokenPort {
   #shown: VerifiedState | undefined;
 
   /** @param open Called until it succeeds, because a member starts even with a wrong secret, which may be corrected later. */
-  constructor(name: string, open: () => TokenPort, memory: ReportMemory, now: () => number) {
+  constructor(
+    name: string,
+    open: () => TokenPort,
+    memory: ReportMemory,
+    now: () => number,
+    previous?: TokenReader,
+  ) {
     this.name = name;
     this.memory = memory;
+    this.previous = previous;
     this.#open = open;
     this.#now = now;
   }
@@ -61,6 +71,11 @@ export class TokenReader implements TokenPort {
 
   get retryAfterMs(): number {
     return Math.min(this.#opened?.retryAfterMs ?? 0, PAUSE_MS_MAX);
+  }
+
+  /** Whether the member's last start had a token in common with this one, so that the state is about the same cluster. */
+  continues(state: Pick<AgentState, "token" | "previousToken">): boolean {
+    return [state.token, state.previousToken].includes(this.name) || this.previous?.continues(state) === true;
   }
 
   /** Callers that read at the same time share one request. */

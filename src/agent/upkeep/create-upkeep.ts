@@ -39,7 +39,7 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
   signal.addEventListener("abort", () => connection?.close(), { once: true });
-  return async (identity): Promise<ClusterView> => {
+  const read = async (identity: MemberIdentity): Promise<ClusterView> => {
     try {
       connect ??= ownConnector(settings, identity, signal);
       connection ??= await connect();
@@ -51,5 +51,12 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
       signal.throwIfAborted();
       throw error;
     }
+  };
+  // Two tokens' reporters take turns. They cannot share an answer, because each needs one that is newer than its token's.
+  let last: Promise<unknown> = Promise.resolve();
+  return (identity) => {
+    const view = last.then(() => read(identity));
+    last = view.catch(() => undefined);
+    return view;
   };
 }

@@ -215,7 +215,9 @@ function listTroubles({ health, backupFailure }: Findings): readonly string[] {
 
 function describeRoles(health: Health | undefined): string {
   const versions = health?.members
-    .map(({ id, version, isAgentSilent = false }) => `${id} ${version} ${isAgentSilent}`)
+    .map(({ id, version, protection, isAgentSilent = false }) =>
+      [id, version, protection?.peer, protection?.client, isAgentSilent].join(" "),
+    )
     .toSorted();
   return JSON.stringify([health?.leader, versions]);
 }

@@ -49,6 +49,7 @@ export class MemberChecker {
     const facts = {
       id,
       agentPort: status?.agentPort,
+      protection: status?.protection,
       version,
       dbBytes,
       // The file's name stays out of the public report.

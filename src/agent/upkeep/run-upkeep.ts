@@ -6,7 +6,7 @@ import type { ClusterView } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { formatProblem, isExpected, messageOf, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { BackupResults } from "../backup/backup-results.ts";
@@ -45,6 +45,13 @@ export interface UpkeepPorts {
   random(): number;
 }
 
+interface ReportTarget {
+  readonly token: AgentContext["token"];
+  readonly backups: BackupResults;
+  readonly logger: Logger;
+  readonly onFault: FaultListener;
+}
+
 interface ListedMember {
   readonly identity: MemberIdentity;
   readonly location: ClusterLocation;
@@ -75,6 +82,7 @@ class UpkeepRun {
   async run(): Promise<void> {
     if (this.#signal.aborted) return;
     const ports = this.#ports;
+    const { token, machine } = this.#context;
     const stopped = new Promise((resolve) => this.#signal.addEventListener("abort", resolve, { once: true }));
     await this.#retry("check whether this member votes", async () => {
       const started = await this.#awaitStart();
@@ -82,9 +90,16 @@ class UpkeepRun {
       // A request to the service outlives the signal, and a slow service must not delay the member's stop.
       void this.#retry(
         "report the members to the discovery service",
-        () => this.#report(identity),
+        () =>
+          this.#report(identity, {
+            token,
+            backups: this.#backups,
+            logger: machine.logger,
+            onFault: this.#onReportFault,
+          }),
         this.#onReportFault,
       );
+      void this.#retry("report to the previous token", () => this.#reportToPrevious(identity));
       await Promise.all([
         this.#updatePeerUrls(started),
         this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
@@ -205,14 +220,38 @@ class UpkeepRun {
     );
   }
 
-  #report(identity: MemberIdentity): Promise<never> {
-    const { machine, token, lineage } = this.#context;
+  /**
+   * Keeps the old DNS name true for the applications that have not moved yet. A failure is no fault of this machine,
+   * because whoever has the old secret can cause one.
+   */
+  async #reportToPrevious(identity: MemberIdentity): Promise<void> {
+    const { token, machine } = this.#context;
+    if (token.previous === undefined) return;
+    let isFailing = false;
+    const onFault: FaultListener = (fault) => {
+      if (fault !== undefined && !isFailing)
+        machine.logger.warn("cannot report to the previous token, so its DNS name may be out of date", {
+          error: fault.problem,
+        });
+      isFailing = fault !== undefined;
+    };
+    // The old secret cannot read the new backups, so its token does not claim them.
+    await this.#report(identity, {
+      token: token.previous,
+      backups: new BackupResults(),
+      logger: silentLogger,
+      onFault,
+    });
+  }
+
+  #report(identity: MemberIdentity, { token, backups, logger, onFault }: ReportTarget): Promise<never> {
+    const { machine, lineage } = this.#context;
     const { date } = this.#clock;
     const checker = new MemberChecker(this.#context, identity.clusterId, this.#signal);
     const watch = new HealthWatch({
       id: formatId(identity.memberId),
       clusterId: formatId(identity.clusterId),
-      backups: this.#backups,
+      backups,
       agentPort: () => machine.contact.agentPort,
       healingFault: () => this.#healingFault,
       check: (members) => checker.check(members),
@@ -231,6 +270,6 @@ class UpkeepRun {
     // Regular retries could stay in step with another client that uses up this address's rate limit.
     const sleep = (ms: number): Promise<void> => this.#clock.sleep(ms * (0.5 + this.#ports.random()));
     const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
-    return keepReporting(reporter, sleep, machine.logger, this.#onReportFault);
+    return keepReporting(reporter, sleep, logger, onFault);
   }
 }

@@ -1,8 +1,11 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 
-import { secretFrom } from "#client/signed/secret-from.ts";
+import { openAgentAccess } from "#agent/operator/agent-access.ts";
+import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
+import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
-import { boolean, duration, text, withAlias } from "#lib/flags/flags.ts";
+import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
@@ -10,25 +13,25 @@ import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { defineCommand } from "../support/command.ts";
 import { InstalledService } from "../support/installed-service.ts";
-import { openAgentAccess, PEER_TLS_FLAGS } from "../support/open-agents.ts";
+import { PEER_TLS_FLAGS } from "../support/open-agents.ts";
 
 const FLAGS = {
   Output: {
     json: boolean("print the report as JSON"),
     timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
-  "Signed token": SECRET_FLAGS,
-  ...NAME_SERVER_FLAGS,
-  // These files also serve for the discovery service, whose errors name the aliases.
-  TLS: {
-    cacert: withAlias(
-      "discovery-cacert",
-      text("CA bundle to verify the service and members with, instead of the system's (PEM)", "", "FILE"),
-    ),
-    cert: withAlias("discovery-cert", text("client certificate (PEM)", "", "FILE")),
-    key: withAlias("discovery-key", text("private key for --cert (PEM)", "", "FILE")),
+  "Signed token": {
+    discovery: text("the join URL, as an alternative to a TARGET", "", "JOIN_URL"),
+    ...SECRET_FLAGS,
   },
-  "Agents, if the members have their own peer CA": PEER_TLS_FLAGS,
+  ...NAME_SERVER_FLAGS,
+  "TLS for the discovery service": DISCOVERY_TLS_FLAGS,
+  "TLS for the members' client ports": {
+    cacert: text("CA bundle to verify the members with (PEM)", "", "FILE"),
+    cert: text("client certificate (PEM)", "", "FILE"),
+    key: text("private key for --cert (PEM)", "", "FILE"),
+  },
+  "TLS for peers and agents": PEER_TLS_FLAGS,
 };
 
 const HELP = `quorate doctor: diagnose a cluster that does not form or is unhealthy
@@ -37,17 +40,20 @@ Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 
 A TARGET is one of:
 
-  http://10.0.1.5:8087/d1f3…          a discovery URL, or a join URL; with its secret, the agents are asked too
+  http://10.0.1.5:8087/d1f3…          a discovery URL
+  quorate://SECRET@example.com        a join URL: the token, the members and their agents
   https://discovery.example.com       a discovery service: its certificate, ports and DNS delegation
   example.com                         a --discovery-srv domain
   http://10.0.1.11:2379,…             client URLs of members
   /var/lib/etcd                       a data directory
-  etcd.service                        a systemd unit or drop-in
+  quorate-member.service              a systemd unit or drop-in
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379
-and the discovery service that the package runs on this machine.
+Without a target, doctor checks the join URL in QUORATE_JOIN_URL or /etc/quorate/member.env, or else this shell's
+ETCD_ variables, or else http://127.0.0.1:2379. It adds the discovery service that the package runs on this machine.
+With a join URL, certificates come from its secret unless flags name others. Without one, --cacert, --cert and --key
+are also the defaults for the service and the peers.
 It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
 
@@ -65,8 +71,14 @@ export const doctor = defineCommand({
   async run(values, args, { afterDashes }) {
     const { json, timeout: timeoutMs, cacert: caFile, cert: certFile, key: keyFile } = values;
     if ((certFile === "") !== (keyFile === "")) throw new UsageError("--cert and --key must be set together");
+    if ((values.peerCert === "") !== (values.peerKey === ""))
+      throw new UsageError("--peer-cert and --peer-key must be set together");
     const tls = { caFile, certFile, keyFile };
-    const subject = readSubject(args, afterDashes, process.env);
+    const subject = readSubject(
+      afterDashes === undefined ? addJoinUrl(args, values) : args,
+      afterDashes,
+      process.env,
+    );
     const installed = args.length + subject.nodes.length === 0 ? InstalledService.find() : undefined;
     const local = installed?.address();
     const sections = await diagnose(
@@ -75,7 +87,9 @@ export const doctor = defineCommand({
         tls,
         timeoutMs,
         nameServers: values.nameServer,
-        secret: secretFrom(values.secretFile),
+        serviceTls: discoveryTls(values),
+        peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
+        findPrevious: (joinUrl) => findPreviousJoinUrl(process.env, joinUrl),
         openAgents: (key, dataDir) => openAgentAccess(key, { ...values, dataDir }),
       },
       local && { url: local.url, certFile: local.caFile, publicUrl: installed?.options().publicUrl },
@@ -88,3 +102,10 @@ export const doctor = defineCommand({
     return countOf(sections, "error") === 0 ? 0 : 1;
   },
 });
+
+/** A join URL that no flag names counts only if there is no other target. */
+function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly string[] {
+  const isNamed = Boolean(flags.discovery || flags.secretFile);
+  const found = isNamed || targets.length === 0 ? findJoinUrl(flags) : undefined;
+  return found !== undefined && (isNamed || isJoinUrl(found)) ? [...targets, found] : targets;
+}

@@ -1,4 +1,6 @@
 /** `quorate join`: one command for a machine's first start, its restarts and its replacement. */
+
+import { existsSync } from "node:fs";
 import { constants } from "node:os";
 import { Agent } from "#agent/agent.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
@@ -6,7 +8,9 @@ import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { joinWording } from "#agent/member/join-wording.ts";
 import { type JoinCommand, readJoinCommand, WATCHDOG_MS_MIN } from "#agent/member/read-join-command.ts";
 import type { Outcome } from "#agent/supervisor.ts";
-import { UsageError } from "#lib/errors.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -17,10 +21,17 @@ import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/co
 import { endBySignal, stopSignal } from "../support/stop-signal.ts";
 import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
 
+/** A separate exit code lets a service manager stop restarting the command. */
+const EXIT_REMOVED = 4;
+
 const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
 
-Usage: quorate join --discovery JOIN_URL [FLAGS] -- etcd [ETCD FLAGS]
-       quorate join --discovery JOIN_URL [FLAGS] -- quorate node [ETCD FLAGS]
+Usage: quorate join [FLAGS]
+       quorate join [FLAGS] -- etcd [ETCD FLAGS]
+       quorate join [FLAGS] -- quorate node [ETCD FLAGS]
+
+With a join URL in QUORATE_JOIN_URL, no other setting is needed. The command runs the etcd on the PATH, and gives it
+a name, URLs, certificates for mutual TLS, and hourly compaction. etcd's own settings override each of these.
 
 Use the same command on every machine and for every start. With usable data, etcd starts.
 Without data, the machine helps to bootstrap the cluster, replaces a dead member, or fills a vacancy.
@@ -28,8 +39,8 @@ Get the join URL from \`quorate new --signed\`, or from \`quorate adopt\` for a 
 The command keeps running as the member's agent and parent process, and passes signals on to it.
 
 A member that returns at a new address updates its peer URL. If its data is damaged, foreign or a removed
-member's, it exits with code 1. With --rejoin, it moves that data to DATA_DIR/aside-… and joins as a new member,
-but only while the cluster has a quorum without it.
+member's, it exits with an error. With --rejoin, it moves that data to DATA_DIR/aside-… and joins as a new member,
+but only while the cluster has a quorum without it, and never after \`quorate leave\`.
 
 With an open token or etcd's --discovery-srv, it only bootstraps and restarts. It looks up SRV
 records itself, at --name-server if that is set.
@@ -37,8 +48,15 @@ records itself, at --name-server if that is set.
 The flags for the member API use etcdctl's variables, such as ETCDCTL_USER.
 \`--log-format\` applies to quorate's own lines. etcd writes its log directly, as its own flags say.
 
-Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
+Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full,
+${EXIT_REMOVED} the member has left or has been removed.
 `;
+
+/**
+ * A new machine's unit has started after this long, even if it still waits as a founder or a spare. Wrong settings make
+ * it fail sooner. A member with data has started only when it serves, because a rolling restart relies on that.
+ */
+const UNIT_START_MS_MAX = 10_000;
 
 const FORWARDED_SIGNALS = ["SIGHUP", "SIGQUIT"] as const;
 
@@ -46,19 +64,27 @@ export const join: Command = defineCommand({
   flags: JOIN_FLAGS,
   help: HELP,
   examples: [
-    '# Start a member\nquorate join --discovery "$JOIN_URL" -- etcd --name infra1 \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
-    '# See what a start would do, with the settings in ETCD_ variables\nquorate join --dry-run --discovery "$JOIN_URL" -- etcd',
+    "# Start a member with mutual TLS, with the join URL in QUORATE_JOIN_URL\nquorate join --data-dir /var/lib/etcd",
+    "# Use only the private network, and pass a flag to etcd\nquorate join --address 10.0.0.0/8 -- etcd --quota-backend-bytes 8000000000",
+    "# See what a start would choose and do\nquorate join --dry-run",
   ],
   wrapsProgram: true,
-  async run(values, _args, { afterDashes: argv = [], given }) {
-    if (argv.length === 0)
-      throw new UsageError("the command is missing: end with `-- etcd` and etcd's flags");
-    const etcd = new EtcdCommand({ argv, environment: process.env }, values.discovery);
+  async run(values, _args, { afterDashes = [], given }) {
+    const argv = afterDashes.length === 0 ? ["etcd"] : afterDashes;
+    if (argv[0]?.startsWith("-"))
+      throw new UsageError("the program is missing after --", {
+        advice: "write `quorate join -- etcd FLAGS`",
+      });
+    const etcd = new EtcdCommand({ argv, environment: process.env }, values);
     const watchdog = given.has("watchdog") ? values.watchdog : readUnitWatchdogMs();
     const command = readJoinCommand({ values: { ...values, watchdog }, given }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
     const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent");
+    if (process.env[JOIN_URL_VARIABLE] && etcd.discovery.source === "etcd")
+      logger.warn(
+        `ignoring ${JOIN_URL_VARIABLE}, because etcd has a discovery setting of its own; to use the variable, remove that setting`,
+      );
     const agent = new Agent(command, logger);
     if (values.dryRun) {
       const lines = await agent.explain();
@@ -67,8 +93,12 @@ export const join: Command = defineCommand({
     }
     hideCommandLine();
     const stopping = handleSignals(agent, logger);
+    const systemd = new SystemdNotifier(process.env, logger);
+    systemd.startWatchdog();
+    const isNew = !existsSync(dataPaths(command.config).snapshots);
+    if (command.hasJoinUrl && isNew) systemd.notifyReadyAfter(UNIT_START_MS_MAX);
     const outcome = await runAgent(agent, logger, stopping);
-    return outcome.type === "exit" ? outcome.code : fallBack(command, outcome, stopping);
+    return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, stopping);
   },
 });
 
@@ -103,11 +133,14 @@ function handleSignals(agent: Agent, logger: Logger): AbortSignal {
 /** The member dies with its agent, so neither a bug in the background nor a broken log may end this process. */
 async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Promise<Outcome> {
   ignoreOutputErrors();
-  new SystemdNotifier(process.env, logger).startWatchdog();
   const onBug = (error: unknown): void => logBug(logger, "work beside the member", error);
   process.on("uncaughtException", onBug);
   try {
     return await agent.run(stopping);
+  } catch (error) {
+    if (!(error instanceof RefusedError) || error.code !== "member_removed") throw error;
+    printNote(hideSecrets(error.message));
+    return { type: "exit", code: EXIT_REMOVED };
   } finally {
     process.off("uncaughtException", onBug);
   }

@@ -1,9 +1,12 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
 import { messageOf, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
 import { readFileOf } from "#wire/pki/reloading.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import {
   installedIfReadable,
@@ -41,7 +44,8 @@ const HELP = `quorate new: create a discovery token and print its URL
 
 Usage: quorate new [--signed] [--size N] [--server URL] [FLAGS]
 
-With \`--signed\`, it prints a join URL, whose secret follows the \`#\`. Save it, because the service never learns the secret.
+With \`--signed\`, it prints a join URL, \`quorate://SECRET@HOST\`, which gives full access to the cluster.
+Save it like a root password, because the service never learns the secret and cannot show it again.
 `;
 
 export const newToken = defineCommand({
@@ -49,7 +53,7 @@ export const newToken = defineCommand({
   help: HELP,
   examples: [
     "# Create a token for three members at the service on this machine\nURL=$(quorate new --size 3)",
-    "# Create a signed token, for a cluster that replaces its members\nJOIN_URL=$(quorate new --signed --size 3)",
+    "# Create a signed token, for a cluster that replaces its members\nexport QUORATE_JOIN_URL=$(quorate new --signed --size 3)",
     "# Use a service that asks for a key\nquorate new --server https://discovery.example.com --access-key-file team-a.key --label payments",
     "# Declare the members for DNS bootstrap\nquorate new --size 1 --member infra1=http://10.0.1.11:2380",
   ],
@@ -81,17 +85,27 @@ export const newToken = defineCommand({
       ...settingsOf(values),
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
+    const key = values.signed ? readJoinUrl(url).key : undefined;
     // The client builds a join URL from the address that it used, which other machines may not reach.
-    const base = (values.signed && installed?.options().publicUrl) || undefined;
-    process.stdout.write(`${base === undefined ? url : base + url.slice(server.length)}\n`);
+    if (key !== undefined) printJoinUrl(installed?.options().publicUrl || server, key, values.size);
+    else process.stdout.write(`${url}\n`);
     const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
     // The URL may have a public address that this machine cannot reach. Other services have no DNS, which is no error.
-    const token = url.replace(/#.*/, "").replace(/.*\//, "");
+    const token = key?.token ?? url.replace(/.*\//, "");
     const domain = await service.domain(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
     if (domain !== undefined) printNote(`DNS domain: ${domain}`);
     return code;
   },
 });
+
+function printJoinUrl(server: string, key: TokenKey, size: number): void {
+  const joinUrl = formatJoinUrl(server, key);
+  process.stdout.write(`${joinUrl}\n`);
+  printNote(`the token's page: ${readJoinUrl(joinUrl).url}`);
+  printNote(
+    `next, save the join URL like a root password; then set QUORATE_JOIN_URL to it on ${plural(size, "machine")}, and run \`quorate join\` there`,
+  );
+}
 
 /** Returns the exit code. The service cannot repeat the key, so a key that was not saved is printed. */
 function saveOwnerKey(key: string | undefined, file: string): number {

@@ -5,7 +5,7 @@ import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
 
 const HELP = `quorate recover: bring back a cluster that has lost its quorum or its machines
 
-Usage: quorate recover --discovery JOIN_URL [--gone NAME,…] [--yes] [FLAGS]
+Usage: quorate recover [--gone NAME,…] [--yes] [FLAGS]
 
 Run it on one of the cluster's machines, or anywhere that reaches their agents' port. The machines must run \`quorate join\`.
 It asks every machine what data it has, shows a plan, and waits for your consent. The machine with the newest data or
@@ -28,9 +28,9 @@ export const recover = defineCommand({
   },
   help: HELP,
   examples: [
-    '# Show the plan, and ask\nquorate recover --discovery "$JOIN_URL"',
-    '# Two of three machines are destroyed\nquorate recover --discovery "$JOIN_URL" --gone infra2,infra3 --yes',
-    '# The discovery service is down as well\nquorate recover --discovery "$JOIN_URL" --machine 10.0.1.11',
+    "# Show the plan, and ask\nquorate recover",
+    "# Two of three machines are destroyed\nquorate recover --gone infra2,infra3 --yes",
+    "# The discovery service is down as well\nquorate recover --machine 10.0.1.11",
   ],
   run: (values) => runRecovery(values, { from: values.from || undefined }),
 });

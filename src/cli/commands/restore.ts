@@ -2,7 +2,6 @@
 import { isAbsolute } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
-import { tokenIn } from "#client/http/token-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
@@ -13,7 +12,7 @@ import { joinUrlIn } from "../support/signed-token-at.ts";
 
 const HELP = `quorate restore: take a cluster back to a backup
 
-Usage: quorate restore --discovery JOIN_URL --time TIME|latest [--yes] [FLAGS]
+Usage: quorate restore --time TIME|latest [--yes] [FLAGS]
 
 It works on a healthy cluster as well as on a broken one. It shows a plan, and waits for your consent. Then it stops the
 members, backs up their present state, and starts a new cluster from the newest backup up to TIME. Every later write is
@@ -43,8 +42,8 @@ export const restore = defineCommand({
   },
   help: HELP,
   examples: [
-    '# Undo a mistake that was made at ten past eight\nquorate restore --discovery "$JOIN_URL" --time 2026-01-31T08:09:00Z',
-    '# Fill a new cluster from the backups of another\nquorate restore --discovery "$JOIN_URL" --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
+    "# Undo a mistake that was made at ten past eight\nquorate restore --time 2026-01-31T08:09:00Z",
+    '# Fill a new cluster from the backups of another\nquorate restore --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
   ],
   run(values) {
     const time = parseTime(values.time);
@@ -77,7 +76,7 @@ function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string)
       advice: "set it to that cluster's join URL",
     });
   // A join URL in the environment may still be the source's, and the restore would then overwrite the source.
-  if (key.token === tokenIn(ownJoinUrl))
+  if (key.token === readJoinUrl(ownJoinUrl).key?.token)
     throw new UsageError("--from-cluster and --discovery name the same cluster", {
       advice: "set --discovery to the join URL of the cluster to fill, or leave out --from-cluster",
     });

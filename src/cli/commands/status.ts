@@ -1,7 +1,8 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
-import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
+
 import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
 import type { StatusRow } from "#agent/rules/status/status-row.ts";
+import { toPageUrl } from "#client/signed/join-url.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -10,16 +11,18 @@ import { printable } from "#lib/terminal/printable.ts";
 import { defineCommand } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { joinUrlIn } from "../support/signed-token-at.ts";
+import { surveyAgents } from "../support/survey-agents.ts";
 
 const FLAGS = { ...AGENT_FLAGS, Output: { json: boolean("print the status as JSON") } };
 
 const HELP = `quorate status: ask every machine of a cluster how it is
 
-Usage: quorate status --discovery JOIN_URL [--json] [FLAGS]
+Usage: quorate status [--json] [FLAGS]
 
 Prints one row for each machine, and then what is wrong and what to do about it. It changes nothing.
 The discovery service only says where the machines are, so the command needs a route to their agents (port 2384).
 LAG is the number of log entries by which a member is behind the leader.
+While you replace the secret, it also says which step is safe, and which machines remain.
 
 Exit codes: 0 the cluster is healthy, 1 it is degraded or cannot be reached, 2 bad usage.
 `;
@@ -30,20 +33,12 @@ export const status = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
-    '# Check a cluster\nquorate status --discovery "$JOIN_URL"',
-    '# Without the discovery service, one machine is enough to find the others\nquorate status --discovery "$JOIN_URL" --machine 10.0.1.11',
+    "# Check a cluster\nquorate status",
+    "# Without the discovery service, one machine is enough to find the others\nquorate status --machine 10.0.1.11",
   ],
   async run(values) {
     const { signal } = new AbortController();
-    const { token, network, addresses, usesService } = await openAgents(values, signal);
-    const hints = usesService ? await readHints(token) : { contacts: [] };
-    const survey = await findMachines({
-      network,
-      addresses,
-      contacts: hints.contacts,
-      date: Date.now,
-      signal,
-    });
+    const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
     const verdict = judgeCluster(survey, hints);
     const page = toPageUrl(joinUrlIn(values));
     const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
@@ -53,16 +48,14 @@ export const status = defineCommand({
   },
 });
 
-/** Removes the secret, and any password for the service. */
-function toPageUrl(joinUrl: string): string {
-  return joinUrl.replace(/#.*/s, "").replace(/(?<=\/\/)[^/]*@/, "");
-}
-
 function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string): readonly string[] {
   return JSON.stringify({ ...cluster, page, machines: rows, findings }, undefined, 2).split("\n");
 }
 
-function formatText({ state, clusterId, rows, findings }: ClusterVerdict, page: string): readonly string[] {
+function formatText(
+  { state, clusterId, rows, findings, rotation }: ClusterVerdict,
+  page: string,
+): readonly string[] {
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
   const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);
   return [
@@ -72,6 +65,13 @@ function formatText({ state, clusterId, rows, findings }: ClusterVerdict, page: 
       `  fix: ${advice}`,
       "",
     ]),
+    ...(rotation === undefined
+      ? []
+      : [
+          "Replacing the secret (see `quorate docs cluster/replace-secret`):",
+          ...rotation.advice.map((line) => `  ${line}`),
+          "",
+        ]),
     `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
     `Page: ${page}`,
   ];

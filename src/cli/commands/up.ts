@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { UsageError } from "#lib/errors.ts";
+import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { boolean, formerly, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
@@ -11,17 +11,22 @@ import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
   CONTROL_ACTIONS,
+  type ControlAction,
   findRunning,
   refuseIfRunning,
   sendControlRequest,
   serveControlSocket,
 } from "#tools/up/control-socket.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
-import { hintsFor } from "#tools/up/hints.ts";
+import { hintsFor, listSignedHints } from "#tools/up/hints.ts";
+import { HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
 import { LocalCluster } from "#tools/up/local-cluster.ts";
-import { foundersOf, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
+import { foundersOf, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
 import { exitCodeOf, runCommand } from "#tools/up/run-command.ts";
+import { Destroyer } from "#tools/up/signed/destroyer.ts";
+import { Keyboard } from "#tools/up/signed/keyboard.ts";
+import type { SignedAccess } from "#tools/up/signed/signed-access.ts";
 import { LAUNCHER } from "#tools/up/supervisor.ts";
 import { tableOf } from "#tools/up/table.ts";
 import { defineCommand } from "../support/command.ts";
@@ -37,10 +42,13 @@ const FLAGS = {
   Cluster: {
     size: integer("number of members", 3, 1, MEMBERS_MAX),
     extra: integer(
-      "number of extra members, which become proxies; 0 with --exec or --json",
+      "number of extra members, which become proxies; 0 with --signed, --exec or --json",
       1,
       0,
       MEMBERS_MAX,
+    ),
+    signed: withoutVariable(
+      boolean("run the members under `quorate join`, with mutual TLS and self-healing"),
     ),
     dns: boolean("bootstrap with DNS SRV records instead of a discovery URL"),
     etcd: text("etcd binary to run instead of `quorate node`", "", "PROGRAM"),
@@ -81,15 +89,25 @@ const FLAGS = {
     pause: text("pause a member, to simulate a hung machine", "", "NAME"),
     resume: text("resume a paused member", "", "NAME"),
     start: text("restart a stopped member", "", "NAME"),
+    destroy: withoutVariable(
+      text(
+        "kill a machine of a signed cluster, delete its data, and wait until a blank one has joined",
+        "",
+        "NAME",
+      ),
+    ),
   },
 };
 
 const HELP = `quorate up: run a local cluster for development
 
 Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
-       quorate up --kill|--pause|--resume|--start NAME
+       quorate up --kill|--pause|--resume|--start|--destroy NAME
 
 Flags after -- are passed to every member. NAME is a member's name, or \`leader\`.
+
+With --signed, one key destroys a machine, and you can watch its replacement join. The command of --exec
+then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and a certificate in etcdctl's variables.
 `;
 
 export const up = defineCommand({
@@ -98,6 +116,7 @@ export const up = defineCommand({
   examples: [
     "# Watch three members and a proxy find each other; Ctrl-C stops them\nquorate up",
     "# In a second terminal, cause an election\nquorate up --kill leader",
+    "# Watch a cluster with mutual TLS replace a machine that you destroy\nquorate up --signed --rm",
     "# Bootstrap through DNS SRV records, and delete the data afterwards\nquorate up --dns --rm",
     "# Run tests against a temporary cluster of one\nquorate up --size 1 --exec 'go test ./...'",
     "# Print the endpoints for another program, and run until stopped\nquorate up --json",
@@ -122,9 +141,19 @@ export const up = defineCommand({
       return 0;
     }
 
+    if (values.signed && values.dns) {
+      throw new UsageError("--signed and --dns cannot be used together", {
+        advice: "remove --dns, because the machines find each other through the join URL",
+      });
+    }
+    if (values.signed && given.has("extra") && values.extra > 0) {
+      throw new UsageError("--signed and --extra cannot be used together", {
+        advice: "remove --extra, because a signed local cluster has no proxies",
+      });
+    }
     const isScripted = exec !== "" || json;
     const folder = (isScripted || rm) && !isNamed ? ClusterFolder.temporary() : named;
-    const extra = isScripted && !given.has("extra") ? 0 : values.extra;
+    const extra = (isScripted || values.signed) && !given.has("extra") ? 0 : values.extra;
     await refuseIfRunning(folder.socket);
     let cluster: LocalCluster | undefined;
     const stopping = new AbortController();
@@ -135,8 +164,11 @@ export const up = defineCommand({
       // A reader such as `head` may leave early.
       new Promise<"SIGPIPE">((end) => void process.stdout.on("error", () => end("SIGPIPE"))),
     ]).finally(() => stopping.abort());
-    cluster = await LocalCluster.open({ ...values, extra, folder, given, flags });
-    const run = { cluster, folder, signalled, signal: stopping.signal };
+    const isSigned = values.signed || folder.read()?.bootstrap === "signed";
+    const access = isSigned ? await loadSignedAccess(folder) : undefined;
+    cluster = await LocalCluster.open({ ...values, extra, folder, given, flags, access });
+    const destroyer = access && new Destroyer(cluster, access, folder);
+    const run = { cluster, folder, access, destroyer, signalled, signal: stopping.signal };
     if (exec !== "") return runForCommand(run, exec);
     return json ? runForProgram(run) : runForPerson(run, folder === named && !isNamed);
   },
@@ -145,23 +177,36 @@ export const up = defineCommand({
 interface Run {
   readonly cluster: LocalCluster;
   readonly folder: ClusterFolder;
+  /** Undefined unless the cluster is signed, like `destroyer`. */
+  readonly access: SignedAccess | undefined;
+  readonly destroyer: Destroyer | undefined;
   /** Resolves at the first SIGINT, SIGTERM or failed write, which also aborts `signal`. */
   readonly signalled: Promise<NodeJS.Signals>;
   readonly signal: AbortSignal;
 }
 
+/** The code for certificates is slow to load, and other clusters do not need it. */
+async function loadSignedAccess(folder: ClusterFolder): Promise<SignedAccess> {
+  const loaded = await import("#tools/up/signed/signed-access.ts");
+  return new loaded.SignedAccess(folder);
+}
+
 /** Forms the cluster, calls `use` and stops the cluster. @returns undefined if a signal interrupted the start. */
 async function withCluster<T>(
-  { cluster, folder, signalled }: Run,
+  { cluster, folder, destroyer, signalled }: Run,
   use: () => Promise<T>,
   note?: (line: string) => void,
 ): Promise<T | undefined> {
+  const perform = async (action: ControlAction, name: string): Promise<string> => {
+    if (action !== "destroy") return `${await cluster.perform(action, name)} ${DONE[action]}`;
+    if (destroyer !== undefined) return `${await destroyer.destroy(name, note)} destroyed and replaced`;
+    throw new RefusedError("wrong_state", "only a signed cluster can replace a destroyed machine", {
+      advice: "use --kill, or stop this cluster and run `quorate up --signed --rm`",
+    });
+  };
   let closeControlSocket: (() => void) | undefined;
   try {
-    closeControlSocket = await serveControlSocket(
-      folder.socket,
-      async (action, name) => `${await cluster.perform(action, name)} ${DONE[action]}`,
-    );
+    closeControlSocket = await serveControlSocket(folder.socket, perform);
     return (await Promise.race([signalled, cluster.form(note)])) === undefined ? await use() : undefined;
   } finally {
     closeControlSocket?.();
@@ -172,11 +217,12 @@ async function withCluster<T>(
 async function runForCommand(run: Run, command: string): Promise<number> {
   const code = await withCluster(run, () => {
     const { endpoints, url } = run.cluster.describe();
-    const variables = {
+    const forClients = run.access?.getVariables(run.cluster.plan) ?? {
+      ...HIDDEN_VARIABLES,
       ETCDCTL_ENDPOINTS: endpoints.join(","),
       ETCD_DISCOVERY: url,
-      [FOLDER_VARIABLE]: resolve(run.folder.path),
     };
+    const variables = { ...forClients, [FOLDER_VARIABLE]: resolve(run.folder.path) };
     return runCommand(command, variables, run.cluster.supervisor.reaper);
   });
   return code ?? exitCodeOf(await run.signalled);
@@ -184,7 +230,12 @@ async function runForCommand(run: Run, command: string): Promise<number> {
 
 async function runForProgram(run: Run): Promise<number> {
   await withCluster(run, () => {
-    const description = { ...run.cluster.describe(), dataDir: resolve(run.folder.path) };
+    const description = {
+      ...run.cluster.describe(),
+      dataDir: resolve(run.folder.path),
+      joinUrl: run.access?.joinUrl,
+      tls: run.access?.files,
+    };
     process.stdout.write(`${JSON.stringify(description)}\n`);
     return run.signalled;
   });
@@ -192,7 +243,7 @@ async function runForProgram(run: Run): Promise<number> {
 }
 
 async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
-  const { cluster, folder } = run;
+  const { cluster, folder, access } = run;
   const screen = new LiveLines(process.stdout);
   const quorate = findProgram("quorate") === undefined ? shellQuoted(shortPath(LAUNCHER)) : "quorate";
   const path = shellQuoted(folder.path);
@@ -201,7 +252,17 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   screen.note(summaryOf(cluster.plan, folder));
   const showCluster = (): Promise<void> => {
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    return show(run, screen, [`up after ${seconds} s`, ...hintsFor(cluster.plan, quorate, data)]);
+    const hints =
+      access === undefined
+        ? hintsFor(cluster.plan, quorate, data)
+        : listSignedHints(cluster.plan, quorate, data, {
+            joinUrl: access.joinUrl,
+            script: folder.locate("env.sh"),
+          });
+    const keyboard = bindKeys(run, screen);
+    return show(run, screen, [`up after ${seconds} s`, ...hints], keyboard).finally(() =>
+      keyboard?.release(),
+    );
   };
   await withCluster(run, showCluster, (line) => screen.note(line));
   screen.note(
@@ -212,14 +273,35 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   return 0;
 }
 
+/** A digit destroys the machine with that number. @returns undefined if there is nothing to destroy or to watch. */
+function bindKeys({ cluster, destroyer, signal }: Run, screen: LiveLines): Keyboard | undefined {
+  if (destroyer === undefined || !screen.isLive || cluster.plan.size < HEALING_SIZE_MIN) return undefined;
+  const note = (line: string): void => {
+    if (!signal.aborted) screen.note(line);
+  };
+  return new Keyboard((key) => {
+    const member = cluster.plan.members[Number(key) - 1];
+    if (member !== undefined)
+      destroyer.destroy(member.name, note).catch((error: unknown) => note(messageOf(error)));
+  });
+}
+
 /** Displays the cluster's state until a signal arrives. The hints are notes, because live lines are cut to fit. */
-async function show({ cluster, signal }: Run, screen: LiveLines, hints: readonly string[]): Promise<void> {
+async function show(
+  { cluster, signal }: Run,
+  screen: LiveLines,
+  hints: readonly string[],
+  keyboard: Keyboard | undefined,
+): Promise<void> {
   const founders = new Set(foundersOf(cluster.plan).map(({ name }) => name));
   let before: readonly ProcessStatus[] = [];
   while (!signal.aborted) {
     const now = await cluster.probe();
     for (const change of describeChanges(before, now, founders)) screen.note(change);
-    const table = [...tableOf(now), "Press Ctrl-C to stop the cluster."];
+    const keys = keyboard?.listen()
+      ? [`Press a key from 1 to ${founders.size} to destroy that machine and its disk.`]
+      : [];
+    const table = [...tableOf(now), ...keys, "Press Ctrl-C to stop the cluster."];
     if (before.length === 0)
       for (const line of [...hints, ...(screen.isLive ? [] : table)]) screen.note(line);
     screen.show(table);

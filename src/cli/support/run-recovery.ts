@@ -1,7 +1,7 @@
 /** The parts that `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { readHints } from "#agent/recovery/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
 import { clockUntil } from "#agent/support/clock-until.ts";
@@ -23,6 +23,7 @@ import { printNote } from "./command.ts";
 import { AGENT_FLAGS, openAgents } from "./open-agents.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "./service-flags.ts";
 import { endBySignal, STOP_SIGNALS } from "./stop-signal.ts";
+import { readAllHints } from "./survey-agents.ts";
 
 export const RECOVERY_FLAGS = {
   Plan: {
@@ -68,7 +69,8 @@ export async function runRecovery(
   };
   for (const name of STOP_SIGNALS) process.on(name, onSignal);
   try {
-    const { token, network, addresses, usesService } = await openAgents(values, signal);
+    const agents = await openAgents(values, signal);
+    const { token, network, addresses, usesService } = agents;
     const isCreated = usesService && (await createIfLost(token, values));
     await recoverCluster(
       {
@@ -76,7 +78,7 @@ export async function runRecovery(
         addresses,
         signal,
         clock: { ...clockUntil(signal), date: Date.now },
-        readHints: (): Promise<Hints> => (usesService ? readHints(token) : Promise.resolve({ contacts: [] })),
+        readHints: () => readAllHints(agents),
         attemptId: randomBytes(16).toString("hex"),
         waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,
         print: (line) => void process.stdout.write(`${printable(line)}\n`),

@@ -1,26 +1,35 @@
 /** Turns a command's join URL into a signed token. */
 import { type TokenService, tokenService } from "#client/http/token-service.ts";
 import { withPatience } from "#client/http/with-patience.ts";
+import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type DiscoveryTlsValues, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { text } from "#lib/flags/flags.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { MEMBER_ENV_FILE, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { readKey } from "./service-flags.ts";
 
 /** For the commands that may run in a member's environment. `joinUrlIn` reads them. */
 export const JOIN_URL_FLAGS = {
-  discovery: text("join URL of the cluster; defaults to ETCD_DISCOVERY", "", "JOIN_URL"),
+  discovery: {
+    ...text(
+      `join URL of the cluster; defaults to QUORATE_JOIN_URL, ETCD_DISCOVERY or ${MEMBER_ENV_FILE}`,
+      "",
+      "JOIN_URL",
+    ),
+    parse: rejectEmpty,
+  },
   ...SECRET_FLAGS,
 };
 
-/** @throws UsageError if neither the flag nor the variable is set. */
-export function joinUrlIn({ discovery }: { readonly discovery: string }): string {
-  const joinUrl = discovery || process.env["ETCD_DISCOVERY"];
-  if (joinUrl) return joinUrl;
-  throw new UsageError("--discovery is missing: set it to the cluster's join URL");
+/** @throws UsageError if no source has a join URL, or the errors of `findJoinUrl`. */
+export function joinUrlIn(flags: JoinUrlFlags): string {
+  const joinUrl = findJoinUrl(flags);
+  if (joinUrl !== undefined) return joinUrl;
+  throw new UsageError("the join URL is missing", {
+    advice: `set QUORATE_JOIN_URL or --secret-file, or use sudo on a member that has it in ${MEMBER_ENV_FILE}`,
+  });
 }
 
 /**
@@ -30,11 +39,11 @@ export function joinUrlIn({ discovery }: { readonly discovery: string }): string
  */
 export function signedTokenAt(
   joinUrl: string,
-  values: DiscoveryTlsValues & { readonly secretFile: string; readonly accessKeyFile?: string },
+  values: DiscoveryTlsValues & { readonly accessKeyFile?: string },
   ifOpen: string,
   limits: Pick<TokenService, "timeoutMs" | "signal"> = {},
 ): SignedToken {
-  const { url, key } = readJoinUrl(joinUrl, secretFrom(values.secretFile));
+  const { url, key } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
   if (key === undefined) throw new UsageError(ifOpen);
   const service = {
     ...tokenService(url, discoveryTls(values)),
@@ -42,4 +51,10 @@ export function signedTokenAt(
     key: readKey(values.accessKeyFile),
   };
   return new SignedToken(withPatience(service), key);
+}
+
+/** A script's unset variable must not select the cluster of the environment. */
+function rejectEmpty(given: string): string {
+  if (given === "") throw new Error("expected a join URL");
+  return given;
 }

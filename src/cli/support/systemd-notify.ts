@@ -39,6 +39,11 @@ export class SystemdNotifier {
     if (state === "READY=1") this.startWatchdog();
   }
 
+  /** Reports readiness after `delayMs`, if this process still runs. A child may have reported it earlier, which does no harm. */
+  notifyReadyAfter(delayMs: number): void {
+    if (this.#environment["NOTIFY_SOCKET"]) setTimeout(() => void this.#send("READY=1"), delayMs).unref();
+  }
+
   /** Starts the pings without reporting readiness. Does nothing unless the unit has `WatchdogSec=`. */
   startWatchdog(): void {
     const watchdogMs = readWatchdogMs(this.#environment);

@@ -1,15 +1,17 @@
 /** The addresses of tokens, and of the proxy that leads to them. */
 import { unescape as decode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
-import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
-
-/** The secret of a join URL, even if a shell or an editor has damaged the "#". */
-const AFTER_SIGNED_TOKEN = /(?<=(?:^|\/)[0-9a-f]{48})(?:\/?#|.{0,4}[0-9a-f]{64}).*/s;
+import { containsSecret } from "#wire/signed/secret-checksum.ts";
 
 /** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
 export function parseTokenUrl(text: string): URL {
+  if (containsSecret(text))
+    throw new RefusedError("token_url", "expected a discovery URL, but got the secret of a join URL", {
+      advice: "give the join URL to `quorate join`",
+    });
   const refuse = (what: string): never => {
     throw new RefusedError(
       "token_url",
@@ -20,8 +22,6 @@ export function parseTokenUrl(text: string): URL {
   const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
   if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
   if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
-  if (hideUrlSecrets(url.pathname) !== url.pathname)
-    refuse('the "#" before its secret is missing or escaped');
   if (url.pathname === "/new") refuse("it creates a new token on each request");
   url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
   url.username = "";
@@ -38,9 +38,8 @@ export function urlOfToken(server: string, token: string, folder = ""): URL {
   );
 }
 
-/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged, but never with a secret. */
-export function tokenIn(given: string): string {
-  const text = given.replace(AFTER_SIGNED_TOKEN, "");
+/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged. */
+export function tokenIn(text: string): string {
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;
   return decode(new ZonedUrl(text).pathname.replace(/\/+$/, "").replace(/^.*?\/v2\/keys\/|^.*\//, ""));
 }

@@ -59,6 +59,7 @@ export function nextReport(
     resizedAt,
     // A manual restore can give a cluster the ID of a replaced one.
     replaces: last?.replaces?.filter((id) => id !== clusterId),
+    succeeds: last?.succeeds,
     clusterId,
     generation,
     sequence,

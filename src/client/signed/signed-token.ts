@@ -3,6 +3,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { CHALLENGE_HEADER, CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
+import { selectTokenDomains } from "#wire/signed/token-domain.ts";
 import type { TokenKey, Unsigned } from "#wire/signed/token-key.ts";
 import { excerpt } from "../http/excerpt.ts";
 import { isTemporary, type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
@@ -46,6 +47,18 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
 
   read(): Promise<VerifiedState> {
     return this.#request({ method: "GET" });
+  }
+
+  /** Returns the token's DNS names, without any that the service has made up. */
+  async readDomains(): Promise<readonly string[]> {
+    const { report, descriptor } = await this.read();
+    const response = await send(this.#service, { method: "GET", query: "domain", redirect: "manual" });
+    if (isTemporary(response))
+      throw new EnvironmentError(
+        "service_unavailable",
+        `${this.#service.url.origin} answered ${response.status}`,
+      );
+    return selectTokenDomains(this.key.token, response.body.trim(), (report ?? descriptor)?.domain);
   }
 
   /**

@@ -141,7 +141,7 @@ class V3Registration {
     const found = await readRegistry(this.#tools.rpc, this.#request.token);
     if (found === undefined && SIGNED_TOKEN.test(this.#request.token))
       throw new RefusedError("size_missing", "discovery: size key not found: this is a signed token", {
-        advice: 'use `quorate join` with --discovery "$JOIN_URL"',
+        advice: "use `quorate join` with the join URL in QUORATE_JOIN_URL",
       });
     if (found === undefined) {
       throw new RefusedError(

@@ -7,13 +7,20 @@ import type {
   StatusSigned,
   TokenStatus,
 } from "#wire/discovery/token-status.ts";
-import { conditionOf, type HealthVerdict, hasRecentCheck } from "#wire/signed/judge-health.ts";
+import {
+  conditionOf,
+  findExpiry,
+  type HealthVerdict,
+  hasRecentCheck,
+  nameHealth,
+} from "#wire/signed/judge-health.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import { type Cluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
 import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
   clusterIdOf,
   currentVoters,
+  hasFoundingEnded,
   healthOf,
   initialCluster,
   isFollowed,
@@ -50,7 +57,7 @@ export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: 
   return {
     state: stateOf(cluster),
     label: cluster.label,
-    summary: summaryOf(cluster),
+    summary: summaryOf(cluster, discovery.systemNow()),
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
     missing: vacanciesOf(cluster),
@@ -69,7 +76,7 @@ export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: 
     created_at: isoTime(cluster.createdAt),
     expires_at: optionalTime(cluster.expiresAt),
     cluster_id: clusterIdOf(cluster),
-    health: health?.state,
+    health: health && nameHealth(health),
     checked_at: optionalTime(health?.checkedAt),
     problems: health?.problems.map(({ text }) => text),
     last_backup_at: optionalTime(reportOf(cluster)?.lastBackup),
@@ -100,7 +107,7 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
         version: checked?.version,
         db_bytes: checked?.dbBytes,
         alarms: report.health?.alarms.flatMap(({ member, type }) => (member === id ? [type] : [])),
-        certificate_expires_at: optionalTime(checked?.certificate?.until),
+        certificate_expires_at: optionalTime(findExpiry(checked?.certificate)),
       };
     });
   return withFinalIds(cluster).members.map((member, rank) => ({
@@ -144,14 +151,18 @@ export function optionalTime(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : isoTime(ms);
 }
 
-/** Returns a phrase such as `1 of 3 members registered`. */
-export function summaryOf(cluster: Cluster): string {
+/** Returns a phrase such as `1 of 3 members registered`. @param now Milliseconds since 1970. */
+export function summaryOf(cluster: Cluster, now: number): string {
   const members = currentVoters(cluster).length;
   // The word "complete" would contradict a vacancy or a degraded cluster.
   if (isFollowed(cluster))
     return `the cluster last reported ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
   if (healthOf(cluster, 0) !== undefined)
     return `${members} of ${plural(cluster.size, "member")} registered, but the cluster has not reported`;
+  if (hasFoundingEnded(cluster, now))
+    return `the founding window has ended with ${members} of ${plural(cluster.size, "member")} registered`;
+  if (cluster.signed !== undefined)
+    return `waiting for founders: ${members} of ${plural(cluster.size, "member")} registered`;
   const proxies = cluster.members.length - members;
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)

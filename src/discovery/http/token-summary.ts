@@ -2,6 +2,7 @@
 
 import { plural } from "#lib/plural.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
+import { nameHealth } from "#wire/signed/judge-health.ts";
 import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
 import { healthOf, wantedSizeOf } from "../rules/signed/current-members.ts";
@@ -21,7 +22,7 @@ export function tokenSummary(cluster: Cluster, now: number): TokenSummary {
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
     reported_at: optionalTime(cluster.signed?.reportedAt),
-    health: health?.state,
+    health: health && nameHealth(health),
     checked_at: optionalTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
     expires_at: optionalTime(cluster.expiresAt),

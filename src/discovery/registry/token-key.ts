@@ -1,6 +1,7 @@
 /** Both stores file a generated token under the hash in its DNS label, so that one entry serves both kinds of lookup. */
+
+import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import { hashedLabelOf } from "../rules/dns-label.ts";
-import { HASHED_LABEL_PREFIX } from "../rules/domain-name.ts";
 
 /** A custom token is its own key. So is a minted token that was stored before labels were hashed, which callers must try next. */
 export function keyOfToken(token: string): string {

@@ -2,15 +2,10 @@
  * A token's label in the zones. Names reach resolvers' logs, secondaries and certificate logs, while a token grants access
  * to its cluster. The label of a generated token is therefore a hash, from which only the registry can find the token.
  */
-import { hash } from "node:crypto";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import { toHashedLabel } from "#wire/signed/token-domain.ts";
 import type { Cluster } from "./cluster.ts";
-import { customLabelOf, HASHED_LABEL_PREFIX, isMintedToken } from "./domain-name.ts";
-
-/** Keeps this hash apart from the one in logs. Running clusters have their names in peer URLs, so it must never change. */
-const CONTEXT = "quorate DNS label 1\n";
-/** 128 bits. */
-const DIGITS = 32;
+import { customLabelOf, isMintedToken } from "./domain-name.ts";
 
 /** One change needs its token's label up to nine times. Beyond this number of labels, all are forgotten. */
 const RECENT_MAX = 1000;
@@ -21,7 +16,7 @@ export function hashedLabelOf(token: string): string | undefined {
   let label = recent.get(token);
   if (label !== undefined || !(isMintedToken(token) || SIGNED_TOKEN.test(token))) return label;
   if (recent.size === RECENT_MAX) recent.clear();
-  label = HASHED_LABEL_PREFIX + hash("sha256", CONTEXT + token).slice(0, DIGITS);
+  label = toHashedLabel(token);
   recent.set(token, label);
   return label;
 }

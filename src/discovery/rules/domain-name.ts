@@ -1,5 +1,6 @@
 /** The rules for host names and domains, and the forms of DNS labels (see dns-label.ts). Pure. */
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import type { Token } from "./cluster.ts";
 
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
@@ -8,7 +9,6 @@ export const DOMAIN_LENGTH_MAX = 253;
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
 const CUSTOM_FOLDER = "discovery/";
-export const HASHED_LABEL_PREFIX = "dns";
 const HASHED_LABEL = new RegExp(`^${HASHED_LABEL_PREFIX}[0-9a-f]{32}$`);
 
 /** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */

@@ -2,16 +2,19 @@
  * Maps between registry tokens and the names used with `--discovery-token`. Pure. A minted token is its own name. Any
  * other name is a custom token below `_etcd/registry/`, where the v2 API serves the same keys.
  */
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import type { Token } from "./cluster.ts";
 import { isMintedToken } from "./domain-name.ts";
 import { isSignedToken } from "./signed/signed-only.ts";
 
 const CUSTOM_FOLDER = "_etcd/registry/";
+/** v3 rejects every signed token, whether or not it exists. */
+const ANY_SIGNED_TOKEN = "0".repeat(48);
 
 /** @param name The value of `--discovery-token`, without redundant slashes. */
 export function tokenOfV3Name(name: string): Token {
-  // A join URL counts as its token, so that no error repeats the secret and no custom token can take its place.
-  const signed = /^(?:https?:.*\/)?([^/#]*)(?:#.*)?$/.exec(name)?.[1] ?? "";
+  // A join URL counts as a signed token, so that no error repeats the secret and no custom token can take its place.
+  const signed = hasJoinSecret(name) ? ANY_SIGNED_TOKEN : name.replace(/^https?:.*\//, "");
   if (isSignedToken(signed)) return signed;
   return isMintedToken(name) ? name : ((CUSTOM_FOLDER + name) as Token);
 }

@@ -8,6 +8,7 @@ import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { customLabelOf, isHostLabel } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
+import { listProtection } from "./signed/list-protection.ts";
 import { reportOf } from "./signed/stored-messages.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
@@ -31,7 +32,7 @@ function findWarnings(cluster: Cluster): readonly string[] {
     ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
     ...sizeWarnings(wantedSizeOf(cluster)),
     ...nameWarnings(cluster, voters),
-    ...schemeWarnings(voters),
+    ...schemeWarnings(cluster, voters),
     ...addressWarnings(voters),
     ...discoveryUrlWarnings(voters),
   ];
@@ -108,7 +109,7 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   return warnings;
 }
 
-function schemeWarnings(voters: readonly Voter[]): string[] {
+function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
   const using = (scheme: string): Voter[] =>
     voters.filter(({ urls }) => urls.some((url) => url.scheme === scheme));
@@ -120,7 +121,8 @@ function schemeWarnings(voters: readonly Voter[]): string[] {
   const addresses = https.filter(({ urls }) =>
     urls.some((url) => url.scheme === "https" && url.reach !== "name" && url.host !== "localhost"),
   );
-  if (addresses.length > 0)
+  // Derived certificates have the addresses, and a cluster that reports has shown that its own work.
+  if (addresses.length > 0 && !isFollowed(cluster) && !listProtection(cluster, "peer").has("derived"))
     warnings.push(
       `${advertise(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,
     );

@@ -18,6 +18,8 @@ const STATUSES = {
   token_retired: ["keyNotFound", Code.notFound],
   value_malformed: ["invalidField", Code.invalidArgument],
   member_exists: ["alreadyExists", Code.alreadyExists],
+  less_protection: ["invalidField", Code.failedPrecondition],
+  protection_mismatch: ["invalidField", Code.failedPrecondition],
   name_taken: ["invalidField", Code.failedPrecondition],
   url_taken: ["invalidField", Code.failedPrecondition],
   loopback_url: ["invalidField", Code.failedPrecondition],

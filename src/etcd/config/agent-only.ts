@@ -2,6 +2,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 
 /** `quorate join` also reads these among the settings of the command that it wraps, and does not pass them on. */
 export const AGENT_FLAG_NAMES: readonly string[] = [
@@ -16,11 +17,11 @@ export const AGENT_FLAG_NAMES: readonly string[] = [
 ];
 
 export const USE_JOIN =
-  "run the node under its agent: `quorate join --discovery JOIN_URL [FLAGS] -- quorate node …`";
+  "run the node under its agent: `quorate join [FLAGS] -- quorate node …`, with the join URL in QUORATE_JOIN_URL";
 
-/** Whether the URL has a secret, or a token as long as a signed one. */
+/** Whether the text is a join URL, or the URL of a signed token's page, which is easily mistaken for one. */
 export function looksLikeJoinUrl(url: string): boolean {
-  return /#.|%23[0-9a-f]{49}|(?:^|\/)[0-9a-f]{48}\/*(?:$|[?#]|%23)/.test(url);
+  return hasJoinSecret(url) || /(?:^|\/)[0-9a-f]{48}\/*(?:$|[?#])/.test(url);
 }
 
 /** @throws RefusedError needs_agent, which does not quote the URL. */

@@ -21,13 +21,12 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
   return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };
 }
 
-/** The mark of a signed token, which also holds the nonce of the machine's registration. */
+/** The mark of a signed token, with the nonce of the machine's registration. It outlasts a change of name or address. */
 export function nonceMark(
   dataDir: string,
   token: string,
-  memberId: bigint,
 ): { read(): string | undefined; create(): string; remove(): void } {
-  const head = `${formatId(memberId)} ${token}\n`;
+  const head = `${token}\n`;
   return {
     read: () => new RegExp(`^${head}([0-9a-f]{32})\n$`).exec(read(dataDir))?.[1],
     create() {

@@ -91,8 +91,10 @@ export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_
 // ---- kinds of flags
 
 /** Sets `variablePrefix` for the flags that have none of their own. */
-export function withVariablePrefix(variablePrefix: string, flags: FlagTable): FlagTable {
-  return Object.fromEntries(Object.entries(flags).map(([name, flag]) => [name, { variablePrefix, ...flag }]));
+export function withVariablePrefix<F extends FlagTable>(variablePrefix: string, flags: F): F {
+  return Object.fromEntries(
+    Object.entries(flags).map(([name, flag]) => [name, { variablePrefix, ...flag }]),
+  ) as F;
 }
 
 /** Names the values of a flag that is checked later, as etcd and etcdctl do. */

@@ -5,8 +5,10 @@
  * `--` ends the flags. A flag overrides its environment variable, which overrides the default. A `Dialect` holds the
  * differences between quorate's own commands, etcd and etcdctl.
  */
+
 import { must, unreachable } from "../assert.ts";
 import { messageOf, UsageError } from "../errors.ts";
+import { hasJoinSecret } from "../hide-secrets.ts";
 import { suggestion } from "../suggestion.ts";
 import {
   type Flag,
@@ -144,6 +146,14 @@ function parseValue(
   variable?: string,
 ): unknown {
   const flag = must(flags[name], () => `--${name} is not declared`);
+  // Any other value may end up in a log, a file's name or a request.
+  if (hasJoinSecret(text) && name !== "discovery" && flag.placeholder !== "JOIN_URL")
+    throw new UsageError(
+      `${variable ?? `--${name}`} must not be set to a join URL, because that would reveal its secret`,
+      {
+        advice: "put the join URL in QUORATE_JOIN_URL instead",
+      },
+    );
   try {
     return flag.parse(text);
   } catch (cause) {
@@ -248,6 +258,8 @@ function usageError(problem: FlagProblem): UsageError {
 export function refuseArguments([extra]: readonly string[]): void {
   if (extra !== undefined)
     throw new UsageError(`unexpected argument ${JSON.stringify(extra)}`, {
-      advice: "flags begin with --, and a value with spaces needs quotes",
+      advice: hasJoinSecret(extra)
+        ? "put the join URL in QUORATE_JOIN_URL"
+        : "flags begin with --, and a value with spaces needs quotes",
     });
 }

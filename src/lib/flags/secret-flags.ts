@@ -1,10 +1,23 @@
-/** The ways to give a signed token's secret apart from its join URL, which are the same in every command. Pure. */
+/** The ways to give a secret without putting it on a command line, which other users can read. Pure. */
 import { text } from "./flags.ts";
 
-/** It has no flag, because other users can read a command line. */
+export const JOIN_URL_VARIABLE = "QUORATE_JOIN_URL";
+/** Set while a cluster's secret is being replaced. */
+export const PREVIOUS_JOIN_URL_VARIABLE = "QUORATE_PREVIOUS_JOIN_URL";
+/** Encrypts the backups of a discovery service's registry. */
 export const SECRET_VARIABLE = "QUORATE_SECRET";
 
-/** `readJoinUrl(url, secretFrom(values.secretFile))` applies it. */
+/** The settings of the packaged unit, quorate-member.service. */
+export const MEMBER_ENV_FILE = "/etc/quorate/member.env";
+
+/** These variables belong to no flag, and never reach a member. */
+export const SECRET_VARIABLES: ReadonlySet<string> = new Set([
+  JOIN_URL_VARIABLE,
+  PREVIOUS_JOIN_URL_VARIABLE,
+  SECRET_VARIABLE,
+]);
+
+/** `findJoinUrl` applies it. */
 export const SECRET_FLAGS = {
-  "secret-file": text(`file with the join URL's secret, which can also be in ${SECRET_VARIABLE}`, "", "FILE"),
+  "secret-file": text(`file with the join URL, which can also be in ${JOIN_URL_VARIABLE}`, "", "FILE"),
 };

@@ -7,7 +7,7 @@ import { formatProblem } from "../errors.ts";
 import { suggestion } from "../suggestion.ts";
 import { type FlagGroups, QUORATE_PREFIX, variablesOf } from "./flags.ts";
 import type { Environment } from "./parse.ts";
-import { SECRET_VARIABLE } from "./secret-flags.ts";
+import { SECRET_VARIABLES } from "./secret-flags.ts";
 
 /**
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and
@@ -26,7 +26,7 @@ export function unknownVariables(
   return Object.entries(environment)
     .filter(([name, value]) => name.startsWith(prefix) && value !== undefined && value !== "")
     .map(([name]) => name)
-    .filter((name) => !known.has(name) && name !== SECRET_VARIABLE && !SERVICE_LINK_VARIABLE.test(name));
+    .filter((name) => !known.has(name) && !SECRET_VARIABLES.has(name) && !SERVICE_LINK_VARIABLE.test(name));
 }
 
 /** Suggests a known variable if one is spelt almost the same. */
@@ -37,7 +37,7 @@ export function unknownVariableWarning(
 ): string {
   return formatProblem({
     problem: `ignoring unknown variable ${name}`,
-    advice: suggestion("", name, namesOf(tables, prefix)),
+    advice: suggestion("", name, [...namesOf(tables, prefix), ...SECRET_VARIABLES]),
   });
 }
 

@@ -63,6 +63,8 @@ export const MSG = {
   waitingForPeers: "found peers from discovery server; waiting for more",
   etcdStarting: "starting etcd",
   etcdRestarting: "starting etcd with its data",
+  deadMemberRemoved: "removed a dead member",
+  machineAdded: "added this machine to the cluster",
   waitingToJoin: "waiting to join the cluster",
 } as const;
 

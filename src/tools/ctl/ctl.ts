@@ -60,7 +60,12 @@ export async function runCtl(
     if (read.isHelp || first === "help") return await help(name, entry);
     const given = withVariables(GLOBAL_FLAGS, read.given, environment, ETCDCTL_DIALECT);
     warnOfUnknown(environment);
-    session = new Session(valuesOf(GLOBAL_FLAGS, given), new Set(given.keys()), environment);
+    session = new Session({
+      values: valuesOf(GLOBAL_FLAGS, given),
+      given: new Set(given.keys()),
+      typed: new Set(read.given.keys()),
+      environment,
+    });
     await command.run(session, read.args, valuesOf(command.flags, given), read.afterDashes);
     return 0;
   } catch (error) {

@@ -26,6 +26,8 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   userEmpty: "authentication is enabled: set --user=NAME:PASSWORD (or ETCDCTL_USER)",
   invalidAuthToken: WRONG_USER,
   permissionDenied: "run 'user get NAME --detail' as root to see the user's permissions",
+  userNotFound:
+    "either the user that you named or your own does not exist; with --cert or ETCDCTL_CERT, yours is the certificate's name",
   authNotEnabled: "run 'user add root', then 'auth enable'",
   rootUserNotExist: "run 'user add root' first",
   noSpace:

@@ -1,17 +1,21 @@
 /** The flags that every command accepts. Their names and defaults are etcdctl's. */
 
+import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import {
   boolean,
   choice,
   type FlagValues,
   formerly,
+  QUORATE_PREFIX,
   text,
-  withAlias,
   withChoices,
   withShort,
+  withVariablePrefix,
 } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 /** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
@@ -22,8 +26,13 @@ export const GLOBAL_FLAGS = {
   "name-server": NAME_SERVER_FLAG,
   discovery: formerly(
     "discovery-url",
-    text("find the endpoints from the cluster's discovery URL", "", "URL"),
+    text(
+      "join URL or discovery URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL",
+      "",
+      "URL",
+    ),
   ),
+  ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
   "write-out": withShort(
     "w",
@@ -41,13 +50,9 @@ export const GLOBAL_FLAGS = {
   "dial-timeout": goDuration("timeout for logging in", "2s"),
   "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
   "keepalive-timeout": goDuration("how long to wait for a ping response before disconnecting", "6s"),
-  // These files also serve for --discovery, whose errors name the aliases.
-  cacert: withAlias(
-    "discovery-cacert",
-    text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
-  ),
-  cert: withAlias("discovery-cert", text("client certificate (PEM)", "", "FILE")),
-  key: withAlias("discovery-key", text("private key for --cert (PEM)", "", "FILE")),
+  cacert: text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
+  cert: text("client certificate (PEM)", "", "FILE"),
+  key: text("private key for --cert (PEM)", "", "FILE"),
   "insecure-transport": boolean("allow plaintext to endpoints without a scheme", true),
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
   user: text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]"),
@@ -58,3 +63,13 @@ export const GLOBAL_FLAGS = {
 
 /** Times are in milliseconds. */
 export type GlobalValues = FlagValues<typeof GLOBAL_FLAGS>;
+
+/** The global flags of one command, and where they came from. */
+export interface Invocation {
+  readonly values: GlobalValues;
+  /** The names of the flags set on the command line or in the environment. */
+  readonly given: ReadonlySet<string>;
+  /** The names of the flags set on the command line. */
+  readonly typed: ReadonlySet<string>;
+  readonly environment: Environment;
+}

@@ -5,25 +5,26 @@ import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { ClientOptions } from "./connection/client-options.ts";
 import { ExitCode, failWith } from "./exit.ts";
-import type { GlobalValues } from "./global-flags.ts";
+import type { GlobalValues, Invocation } from "./global-flags.ts";
 import { write } from "./output.ts";
 import { type Formats, formatNamed, printed, responseFormats } from "./printers/formats.ts";
 
-/** The options for calls to which etcdctl does not apply `--command-timeout`. */
+/** The options for the calls of a long-running command, to which `--command-timeout` does not apply. */
 export const NO_TIMEOUT: CallOptions = { timeoutMs: undefined };
 
-export class Session {
+export class Session implements Invocation {
   readonly values: GlobalValues;
-  /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;
+  readonly typed: ReadonlySet<string>;
   readonly environment: Environment;
   readonly #clients: GrpcClient[] = [];
   #options: Promise<ClientOptions> | undefined;
   #client: Promise<GrpcClient> | undefined;
 
-  constructor(values: GlobalValues, given: ReadonlySet<string>, environment: Environment) {
+  constructor({ values, given, typed, environment }: Invocation) {
     this.values = values;
     this.given = given;
+    this.typed = typed;
     this.environment = environment;
   }
 
@@ -36,7 +37,7 @@ export class Session {
   async clientOptions(): Promise<ClientOptions> {
     formatNamed(this.values.writeOut);
     const { clientOptions } = await import("./connection/client-options.ts");
-    return (this.#options ??= clientOptions(this.values, this.given));
+    return (this.#options ??= clientOptions(this));
   }
 
   /** Returns the client for all endpoints, which has logged in. @throws Failure */

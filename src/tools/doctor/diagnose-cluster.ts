@@ -1,6 +1,7 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
 import { isSame } from "#agent/membership/verify-member.ts";
+import type { AgentAccess } from "#agent/operator/agent-access.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
@@ -13,7 +14,6 @@ import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { AgentRoutes } from "./ask/agents.ts";
 import type { DiskFacts } from "./ask/disk.ts";
 import { askDns } from "./ask/dns.ts";
 import { askHealth } from "./ask/health.ts";
@@ -30,16 +30,18 @@ import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from 
 import { tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
-  /** The TLS files to use when no member's settings provide any. */
+  /** For client URLs. Like the next two, it applies when no member's settings provide any files. */
   readonly tls: TlsFiles;
+  readonly serviceTls: TlsFiles;
+  readonly peerTls: TlsFiles;
   /** The time limit for each request. */
   readonly timeoutMs: number;
   /** `--name-server`, or the setting of the examined member. */
   readonly nameServers?: readonly HostPort[];
-  /** Doctor's own `--secret-file` or variable, for a signed token that is named without its secret. */
-  readonly secret?: string | undefined;
+  /** Returns the join URL that the given one is replacing. */
+  readonly findPrevious?: (joinUrl: string) => string | undefined;
   /** Opens the way to a cluster's agents. @param dataDir That of the examined member, or empty. */
-  readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentRoutes>;
+  readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
 }
 
 /** The codes under which a finding about a member's peer URL recurs for its client URL. */

@@ -9,7 +9,6 @@ import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { registrationOf } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
-import { memberId } from "#wire/proto/member-id.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { askAgents } from "./ask/agents.ts";
 import { askDisk, type DiskFacts } from "./ask/disk.ts";
@@ -36,10 +35,10 @@ import { tryAccount } from "./try/account.ts";
 import { tryAdvertised } from "./try/advertised.ts";
 import { tryFirstStart } from "./try/bootstrap.ts";
 import { tryDatabase } from "./try/database.ts";
+import { tryDefaults } from "./try/defaults.ts";
 import { tryFiles, withLocalPaths } from "./try/files.ts";
 import { tryJoiner } from "./try/joiner.ts";
 import { type MemberState, tryListen } from "./try/listen.ts";
-import { tryMemberSecret } from "./try/secret.ts";
 import { tryWildcard } from "./try/wildcard.ts";
 
 const RUN_THERE =
@@ -47,10 +46,11 @@ const RUN_THERE =
 
 /** @param earlier The members that the same report has already examined. */
 export async function diagnoseNode(
-  { launch, config: given, join, findings }: InspectedSettings,
+  node: InspectedSettings,
   earlier: readonly NodeConfig[],
   options: DiagnoseOptions,
 ): Promise<readonly ReportSection[]> {
+  const { launch, config: given, join, derivedTls, key, findings } = await tryDefaults(node);
   const { site, origin } = launch;
   if (given === undefined) return [{ name: "flags", seen: origin, findings }];
   const config = withLocalPaths(given, site);
@@ -65,8 +65,15 @@ export async function diagnoseNode(
   const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;
 
-  const files = await tryFiles(given, site);
-  const flags = judgeFlags({ config, hasLog, isProxy, certificates: files.certificates, now: new Date() });
+  const files = await tryFiles(given, site, { ...derivedTls, key });
+  const flags = judgeFlags({
+    config,
+    hasJoinUrl: join?.hasJoinUrl === true,
+    hasLog,
+    isProxy,
+    certificates: files.certificates,
+    now: new Date(),
+  });
   const listen = await diagnoseListeners(config, site, { disk, isProxy, isRegistered }, options);
   // A proxy is not a member, and a template's name and address are not known.
   const self =
@@ -74,14 +81,11 @@ export async function diagnoseNode(
       ? undefined
       : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
   const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
-  const { key, findings: secret } = join?.hasJoinUrl
-    ? tryMemberSecret(join.settings.token, launch)
-    : { findings: [] };
+  // A member with data starts without its secret, but doctor cannot follow it to its token or make its certificates.
+  const lacksSecret = join?.hasJoinUrl === true && key === undefined;
   const settings = [
     ...findings,
-    // A member with data starts without its secret, but cannot report.
-    ...secret,
-    ...(hasLog ? [] : await tryFirstStart(config, site, isProxy)),
+    ...(hasLog || lacksSecret ? [] : await tryFirstStart(config, site, isProxy)),
     ...(hasLog || isProxy ? [] : [...judgeNetwork(config, site), ...judgeAgreement(config, earlier)]),
     ...files.findings,
     ...flags.findings,
@@ -89,7 +93,7 @@ export async function diagnoseNode(
     ...(site.account === undefined ? [] : tryAccount(config, site.account)),
     ...judgeProxy(config, launch),
   ];
-  const hasToken = config.discovery !== "" || config.discoveryV3 !== undefined;
+  const hasToken = lacksSecret || config.discovery !== "" || config.discoveryV3 !== undefined;
   const isNew =
     !hasLog &&
     !isProxy &&
@@ -100,7 +104,7 @@ export async function diagnoseNode(
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
   const isJoining =
     join?.hasJoinUrl === true &&
-    secret.length === 0 &&
+    !lacksSecret &&
     self !== undefined &&
     !hasLog &&
     !isUnknown &&
@@ -111,7 +115,7 @@ export async function diagnoseNode(
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
     ...(isJoining && site.network === "local" ? [await tryJoiner(join, config, launch)] : []),
-    ...(site.network === "local"
+    ...(site.network === "local" && !(lacksSecret && derivedTls?.peer)
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
@@ -127,9 +131,7 @@ export async function diagnoseNode(
 function hasRegistered(config: NodeConfig): boolean {
   const token = tokenIn(config.discovery);
   if (!SIGNED_TOKEN.test(token)) return registrationOf(config).exists();
-  return (
-    nonceMark(dataPaths(config).member, token, memberId(config.advertisePeerUrls, token)).read() !== undefined
-  );
+  return nonceMark(dataPaths(config).member, token).read() !== undefined;
 }
 
 function diagnoseDisk(

@@ -1,15 +1,14 @@
 /** Examines everything that the user named, and puts the report together. */
 
-import { tokenIn } from "#client/http/token-url.ts";
+import { isJoinUrl } from "#client/signed/join-url.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
-import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { askAgents } from "./ask/agents.ts";
 import { askDisk } from "./ask/disk.ts";
 import { askHealth } from "./ask/health.ts";
 import { askToken } from "./ask/token.ts";
+import { chooseTls } from "./choose-tls.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -17,6 +16,7 @@ import {
   diagnoseToken,
   type Founders,
 } from "./diagnose-cluster.ts";
+import { diagnoseJoinUrl } from "./diagnose-join-url.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
 import {
   diagnoseLocalService,
@@ -24,17 +24,27 @@ import {
   type LocalService,
   leadsToService,
 } from "./diagnose-service.ts";
-import { likeliestFirst, type ReportSection } from "./finding.ts";
-import { addAgentSection } from "./judge/agents.ts";
+import { likeliestFirst, type ReportSection, unchecked } from "./finding.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
 import { judgeHealth } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
 import { tryDatabase } from "./try/database.ts";
-import { trySecret } from "./try/secret.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;
+
+const WITHOUT_SECRET: ReportSection = {
+  name: "peers",
+  seen: "not checked",
+  findings: [
+    unchecked(
+      "secret_not_visible",
+      "the members require certificates that come from the join URL",
+      "set QUORATE_JOIN_URL, and run `quorate doctor` without a target",
+    ),
+  ],
+};
 
 /** @throws EnvironmentError for doctor's own TLS files. */
 export async function diagnose(
@@ -42,12 +52,16 @@ export async function diagnose(
   options: DiagnoseOptions,
   service?: LocalService,
 ): Promise<readonly ReportSection[]> {
-  const tls = openTlsFiles(options.tls);
-  const probe = new ServerProbe(tls, options.timeoutMs);
+  const serviceFiles = chooseTls(options.serviceTls, options.tls);
+  const serviceProbe = new ServerProbe(openTlsFiles(serviceFiles), options.timeoutMs);
+  const tls = openTlsFiles(chooseTls(options.peerTls, options.tls));
+  // An endpoint may turn out to be a discovery service.
+  const clientTls = openTlsFiles(chooseTls(options.tls, options.serviceTls));
+  const probe = new ServerProbe(clientTls, options.timeoutMs);
   const sections: ReportSection[] = [];
   const follow = async (found: Founders & { readonly section: ReportSection }): Promise<ReportSection[]> => [
     found.section,
-    ...(await diagnosePeers(found, { tls }, options)),
+    ...(await diagnosePeers(found, { tls, clientTls }, options)),
   ];
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
@@ -73,27 +87,24 @@ export async function diagnose(
     });
     if (disk.identity !== undefined) usedDataDirs.push(dataDir);
   }
-  for (const text of subject.tokenUrls) {
-    const [url = ""] = text.split("#");
-    const found = diagnoseToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, {
-      usedDataDirs,
-    });
-    const hasSecret = text !== url || (options.secret !== undefined && SIGNED_TOKEN.test(tokenIn(url)));
-    const { key, findings: secret } = hasSecret ? trySecret(text, () => options.secret) : { findings: [] };
-    const section = { ...found.section, findings: [...secret, ...found.section.findings] };
-    const outside = await follow({ ...found, section });
-    const agents = key && (await askAgents(() => options.openAgents(key, ""), found.signed));
-    sections.push(...(agents === undefined ? outside : addAgentSection(outside, agents)));
+  for (const url of subject.tokenUrls) {
+    if (isJoinUrl(url)) {
+      sections.push(...(await diagnoseJoinUrl(url, options)));
+      continue;
+    }
+    const facts = await askToken(url, serviceFiles, options.timeoutMs);
+    const found = diagnoseToken(url, facts, undefined, { usedDataDirs });
+    sections.push(...(needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found)));
   }
   for (const domain of subject.domains)
     sections.push(...(await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options))));
-  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, probe)));
+  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, serviceProbe)));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, probe);
     const endpoints = [];
     for (const endpoint of health.endpoints) {
-      if (subject.endpoints.includes(endpoint.url) && (await leadsToService(endpoint, probe)))
-        sections.push(...(await diagnoseService(endpoint.url, probe)));
+      if (subject.endpoints.includes(endpoint.url) && (await leadsToService(endpoint, serviceProbe)))
+        sections.push(...(await diagnoseService(endpoint.url, serviceProbe)));
       // The service's machine need not run a member.
       else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
         endpoints.push(endpoint);
@@ -111,4 +122,9 @@ export async function diagnose(
       fix: hideSecrets(each.fix),
     })),
   }));
+}
+
+function needsSecret({ signed }: Founders): boolean {
+  const machines = signed?.report?.health?.members ?? signed?.registrations ?? [];
+  return machines.some(({ protection }) => (protection?.remote ?? protection)?.peer === "derived");
 }

@@ -1,5 +1,8 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
+import { applyDefaults } from "#agent/defaults/apply-defaults.ts";
+import { wantsDefaults } from "#agent/defaults/default-settings.ts";
+import type { MemberSettings } from "#agent/member/agent-settings.ts";
 import { EtcdCommand, WRAPPED_FLAGS } from "#agent/member/etcd-command.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
 import { USE_JOIN } from "#etcd/config/agent-only.ts";
@@ -26,8 +29,10 @@ export interface InspectedSettings {
   readonly launch: Launch;
   /** Undefined if the parser rejects the settings, or if some of them are unknown. */
   readonly config: NodeConfig | undefined;
-  /** The `quorate join` that wraps the member, if there is one. */
+  /** The `quorate join` that wraps the member, if there is one. Unlike `config`, it lacks the defaults. */
   readonly join?: JoinCommand | undefined;
+  /** The sides whose certificates the agent issues at each start. */
+  readonly derivedTls?: MemberSettings["derivedTls"] | undefined;
   readonly findings: readonly Finding[];
 }
 
@@ -36,8 +41,11 @@ const FLAGS = new Map(Object.entries(NODE_FLAGS));
 export const WRAPPER_VARIABLES =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
-/** Settings that the parser rejects become a finding, not an exception. */
-export function readNode(given: Launch): InspectedSettings {
+/**
+ * Settings that the parser rejects become a finding, not an exception.
+ * @param prepared The `quorate join` with this machine's defaults. Without it, samples stand for the name and address.
+ */
+export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettings {
   const { reasons, ...known } = withoutUnknown(given);
   const launch = { ...given, ...known };
   const { site, environment } = launch;
@@ -66,9 +74,9 @@ export function readNode(given: Launch): InspectedSettings {
     }
     const wrapper = readWrapper(launch);
     const join =
-      wrapper &&
-      readJoinCommand(wrapper, new EtcdCommand(launch, wrapper.values.discovery, readFile), environment);
-    const own = join?.etcd.memberSettings ?? { ...launch, file: undefined };
+      wrapper && readJoinCommand(wrapper, new EtcdCommand(launch, wrapper.values, readFile), environment);
+    const complete = prepared ?? (join && applySamples(join));
+    const own = complete?.etcd.memberSettings ?? { ...launch, file: undefined };
     const read = readNodeConfig(
       own.argv,
       own.environment,
@@ -79,18 +87,23 @@ export function readNode(given: Launch): InspectedSettings {
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     const config = join === undefined ? read.config : withWrapper(read.config, join);
-    findings.push(...judgeEmptyDiscovery(launch, config));
+    if (!join?.hasJoinUrl) findings.push(...judgeEmptyDiscovery(launch, config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";
     if (launch.program !== "quorate")
       findings.push(...judgeRelease(launch, discovery, () => findRelease(launch)));
-    return { launch, config, join, findings };
+    return { launch, config, join, derivedTls: complete?.settings.member.derivedTls, findings };
   } catch (failure) {
     const { code, message, problem } = expectedFailure(failure);
     if (code === "needs_agent") findings.push(needsAgent(launch, problem));
     else findings.push(code === "file_not_understood" ? notVisible(message) : refusedFlags(message));
     return { launch, config: undefined, findings };
   }
+}
+
+function applySamples(join: JoinCommand): JoinCommand {
+  if (!join.hasJoinUrl || !wantsDefaults(join.etcd)) return join;
+  return applyDefaults(join, { name: "HOSTNAME", address: SAMPLE_ADDRESS, tlsFolder: "agent/tls" });
 }
 
 /** Adds the settings that `quorate join` applies in the member's place. */
@@ -107,7 +120,9 @@ function withWrapper(config: NodeConfig, join: JoinCommand): NodeConfig {
 
 function needsAgent({ program }: Launch, problem: string): Finding {
   const fix =
-    program === "quorate" ? USE_JOIN : 'start it as `quorate join --discovery "$JOIN_URL" -- etcd …`';
+    program === "quorate"
+      ? USE_JOIN
+      : "start it as `quorate join -- etcd …`, with the join URL in QUORATE_JOIN_URL";
   return error("token_needs_join", problem, fix);
 }
 

@@ -14,9 +14,7 @@ export function readWrapper({ joinArgv, environment }: Launch): ParsedFlags<type
   const { values, afterDashes = [], rest, help } = flags;
   if (help || values.dryRun)
     throw new UsageError("with --help or --dry-run, `quorate join` does not start etcd");
-  if (afterDashes.length === 0)
-    throw new UsageError("`quorate join` must end with `-- etcd` and etcd's flags");
-  refuseArguments(rest.slice(0, -afterDashes.length));
+  refuseArguments(rest.slice(0, rest.length - afterDashes.length));
   return flags;
 }
 

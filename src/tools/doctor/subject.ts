@@ -4,6 +4,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
+import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
@@ -14,6 +15,7 @@ import { expectedFailure } from "./node-messages.ts";
 import { type InspectedSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
 
 export interface Subject {
+  /** Includes join URLs, with their secrets. */
   readonly tokenUrls: readonly string[];
   readonly domains: readonly string[];
   /** Client URLs. */
@@ -42,6 +44,10 @@ export function readSubject(
     nodes: [] as InspectedSettings[],
   };
   for (const arg of args) {
+    if (isJoinUrl(arg) && !existsSync(arg)) {
+      subject.tokenUrls.push(arg);
+      continue;
+    }
     if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
       if (existsSync(arg) && statSync(arg).isDirectory()) subject.dataDirs.push(arg);
       else subject.nodes.push(...readFile(arg, environment));
@@ -95,7 +101,7 @@ function launchOfCommand(command: readonly string[], environment: Environment): 
 
 function readFile(path: string, environment: Environment): readonly InspectedSettings[] {
   try {
-    return readLaunches(path, environment).map(readNode);
+    return readLaunches(path, environment).map((launch) => readNode(launch));
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
     const finding =

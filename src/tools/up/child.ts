@@ -12,6 +12,8 @@ type ChildState = { readonly type: "running" } | Extract<ProcessState, { type: "
 export interface ChildOptions {
   readonly name: string;
   readonly command: readonly string[];
+  /** Whether the command is `quorate join`, whose member runs in the same process group. */
+  readonly isAgent: boolean;
   /** The process's output is appended to this file. */
   readonly logFile: string;
   /** Starts the command in its own process group, with its output going to the descriptor `log`. */
@@ -58,11 +60,16 @@ export class Child {
 
   /** The last warnings and errors since the process started. */
   errorLines(): readonly string[] {
-    return exitReason(this.#log(TAIL_BYTES));
+    return exitReason(this.readLog());
+  }
+
+  /** The end of the log since the process started. */
+  readLog(): string {
+    return this.#log(TAIL_BYTES);
   }
 
   start(): void {
-    const { command, logFile, spawn } = this.#options;
+    const { command, isAgent, logFile, spawn } = this.#options;
     const log = openSync(logFile, "a", 0o600);
     this.#logOffset = statSync(logFile).size;
     const child = spawn(log);
@@ -78,6 +85,8 @@ export class Child {
       };
       child.once("error", ({ message }) => end(message, []));
       child.once("exit", (code, signal) => {
+        // Without `setpriv`, as on macOS, a member outlives an agent that has crashed.
+        if (isAgent) this.#send("SIGKILL");
         // A process logs nothing about SIGKILL.
         const lines = signal === "SIGKILL" ? [] : this.errorLines();
         end(signal === null ? `exit code ${code}` : `killed by ${signal}`, lines);
@@ -99,7 +108,9 @@ export class Child {
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     if (this.#state.type === "ended") return;
     this.#process?.ref();
-    this.#send(signal);
+    // An agent stops its member itself, and a node takes a second signal as the order to exit at once.
+    if (this.#options.isAgent && signal === "SIGTERM") this.#process?.kill(signal);
+    else this.#send(signal);
     // A stopped process handles no signal but SIGKILL.
     if (this.#state.type === "paused") this.resume();
     await this.#exited;

@@ -8,11 +8,12 @@ import { text } from "node:stream/consumers";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { listen } from "#wire/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
-import type { ControlAction } from "./local-cluster.ts";
 import { accepts } from "./probe.ts";
 import { TIMEOUT_MS } from "./supervisor.ts";
 
-export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const satisfies ControlAction[];
+export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start", "destroy"] as const;
+
+export type ControlAction = (typeof CONTROL_ACTIONS)[number];
 
 /** The limit on socket paths on macOS, which has the lowest one. */
 const PATH_BYTES_MAX = 103;

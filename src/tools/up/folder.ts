@@ -1,8 +1,17 @@
 /** The folder that holds a cluster's plan, and the data and log of each process. */
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -13,6 +22,10 @@ const PLAN = "up.json";
 const NEW_PLAN = `${PLAN}.new`;
 const SOCKET = "up.sock";
 const TEMPORARY = "quorate-up-";
+/** The folder with a signed cluster's files for its machines and clients. */
+const CREDENTIALS = "signed";
+
+type Credential = "join-url" | "env.sh" | "ca.pem" | "cert.pem" | "key.pem";
 
 export class ClusterFolder {
   readonly path: string;
@@ -29,7 +42,8 @@ export class ClusterFolder {
   /** Names a new temporary folder, but does not create it. */
   static temporary(): ClusterFolder {
     return new ClusterFolder(
-      resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("hex")),
+      // In hex, the path of an agent's socket would be too long under the TMPDIR of macOS.
+      resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("base64url")),
       true,
       true,
     );
@@ -55,7 +69,7 @@ export class ClusterFolder {
     const processes = [SERVICE, ...memberNames(2 * MEMBERS_MAX)];
     return [
       ...processes.flatMap((name) => [this.dataOf(name), this.logOf(name)]),
-      ...[NETWORK, SOCKET, NEW_PLAN, PLAN].map((name) => join(this.path, name)),
+      ...[NETWORK, CREDENTIALS, SOCKET, NEW_PLAN, PLAN].map((name) => join(this.path, name)),
     ];
   }
 
@@ -70,6 +84,29 @@ export class ClusterFolder {
 
   logOf(name: string): string {
     return join(this.path, `${name}.log`);
+  }
+
+  locate(name: Credential): string {
+    return join(this.path, CREDENTIALS, name);
+  }
+
+  /** Only the owner can read the file. @throws EnvironmentError folder */
+  writeCredential(name: Credential, text: string): void {
+    const file = this.locate(name);
+    this.#attempt("write to", () => {
+      // Not `makeDirectory`, which would bring back a folder that a stop has just removed.
+      if (!existsSync(dirname(file))) mkdirSync(dirname(file), { mode: 0o700 });
+      // An existing file would keep its mode.
+      rmSync(file, { force: true });
+      writeFileSync(file, text, { mode: 0o600, flag: "wx", flush: !this.isRemoved });
+    });
+  }
+
+  /** Retries, because a killed process can still finish its last system call. @throws EnvironmentError folder */
+  removeData(name: string): void {
+    this.#attempt(`delete ${name} from`, () =>
+      rmSync(this.dataOf(name), { recursive: true, force: true, maxRetries: 3 }),
+    );
   }
 
   /** Creates the folder if necessary. @throws EnvironmentError folder */

@@ -1,5 +1,6 @@
 /** Suggests commands to try on a running cluster. None of them needs a port of its own. Pure. */
-import { clientAddress, extrasOf, foundersOf, type Plan, usesOwnResolver } from "./plan.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import { clientAddress, extrasOf, foundersOf, HEALING_SIZE_MIN, type Plan, usesOwnResolver } from "./plan.ts";
 
 /** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
@@ -21,5 +22,23 @@ export function hintsFor(plan: Plan, quorate: string, data: string): readonly st
     ...(proxy === undefined ? [] : [`  ETCDCTL_ENDPOINTS=${proxy} ${quorate} ctl get greeting`]),
     `  ${quorate} ctl endpoint status -w table`,
     ...(size > 2 ? [`  ${quorate} up${data} --kill leader`] : []),
+  ];
+}
+
+/** The same for a signed cluster. @param script The file that sets a shell's variables. */
+export function listSignedHints(
+  plan: Plan,
+  quorate: string,
+  data: string,
+  { joinUrl, script }: Record<"joinUrl" | "script", string>,
+): readonly string[] {
+  return [
+    `Join URL: ${joinUrl}`,
+    `Status page: ${plan.discoveryUrl}`,
+    "Try in another terminal:",
+    `  . ${shellQuoted(script)}`,
+    `  ${quorate} ctl put greeting hello`,
+    `  ${quorate} status`,
+    ...(plan.size >= HEALING_SIZE_MIN ? [`  ${quorate} up${data} --destroy leader`] : []),
   ];
 }

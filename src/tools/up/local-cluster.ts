@@ -3,11 +3,11 @@
  * and then the extra members, which become proxies.
  */
 
-import { DiscoveryClient } from "#client/discovery-client.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
 import type { Child } from "./child.ts";
+import { type ClusterAccess, OPEN_ACCESS } from "./cluster-access.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { openPlan, type PlanOptions } from "./open-plan.ts";
 import {
@@ -15,9 +15,9 @@ import {
   dnsAddress,
   extrasOf,
   foundersOf,
+  listAgentArguments,
   memberFlags,
   NETWORK,
-  newTokenOf,
   type Plan,
   type PlannedMember,
   SERVICE,
@@ -26,11 +26,11 @@ import {
 } from "./plan.ts";
 import { PortClaims } from "./ports.ts";
 import { openPrivateNetwork } from "./private-network.ts";
-import { accepts, probeMember, probeProxy, probeRead, probeService, probeToken } from "./probe.ts";
+import { accepts, probeProxy, probeService, probeToken } from "./probe.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 import { LAUNCHER, Supervisor } from "./supervisor.ts";
 
-export type ControlAction = "kill" | "pause" | "resume" | "start";
+type ProcessAction = "kill" | "pause" | "resume" | "start";
 
 export interface LocalClusterOptions extends PlanOptions {
   readonly folder: ClusterFolder;
@@ -38,6 +38,8 @@ export interface LocalClusterOptions extends PlanOptions {
   readonly given: ReadonlySet<string>;
   /** Additional flags for every member. */
   readonly flags: readonly string[];
+  /** A signed cluster needs it. The caller brings it, so that `startCluster` loads no code for certificates. */
+  readonly access?: ClusterAccess | undefined;
   /** The limit for each wait. The default is `TIMEOUT_MS` of the supervisor. */
   readonly timeoutMs?: number | undefined;
 }
@@ -53,16 +55,20 @@ const STATES = { running: "is running", paused: "is paused", ended: "is not runn
 export class LocalCluster {
   readonly supervisor: Supervisor;
   readonly #options: LocalClusterOptions;
+  readonly #access: ClusterAccess;
   /** The start of a member's command line. */
   #program: readonly string[];
   #plan: Plan;
 
   private constructor(options: LocalClusterOptions, plan: Plan, ports: PortClaims) {
     this.#options = options;
+    this.#access = options.access ?? OPEN_ACCESS;
     this.#plan = plan;
+    // To an agent, `quorate` means its own installation and its own Node.
+    const quorate = plan.bootstrap === "signed" ? "quorate" : LAUNCHER;
     this.#program =
       plan.etcd === ""
-        ? [LAUNCHER, "node"]
+        ? [quorate, "node"]
         : [requireProgram(plan.etcd, "leave out the etcd option to run quorate's own members")];
     this.supervisor = new Supervisor(options.folder, ports, options.timeoutMs);
   }
@@ -120,7 +126,8 @@ export class LocalCluster {
     await this.supervisor.startService(this.#plan, folder.dataOf(SERVICE));
     await this.#getToken();
     const plan = this.#plan;
-    note?.(`discovery URL: ${plan.discoveryUrl}`);
+    const isSigned = plan.bootstrap === "signed";
+    if (!isSigned) note?.(`discovery URL: ${plan.discoveryUrl}`);
     const domain = note && (plan.domain ?? (await probeToken(plan.discoveryUrl))?.domain);
     if (domain !== undefined) note?.(`DNS domain: ${domain}`);
 
@@ -134,6 +141,7 @@ export class LocalCluster {
       return false;
     });
     await noteRegistrations?.();
+    if (isSigned && isNew) await this.#untilReported();
 
     const extras = extrasOf(plan).map(async (member) => {
       try {
@@ -169,7 +177,7 @@ export class LocalCluster {
   }
 
   /** @returns the process's name. @throws RefusedError; EnvironmentError cannot_form, timeout. */
-  async perform(action: ControlAction, given: string): Promise<string> {
+  async perform(action: ProcessAction, given: string): Promise<string> {
     const { supervisor } = this;
     const name = given === "leader" ? await this.leader() : given;
     supervisor.refuseIfStopped();
@@ -189,6 +197,18 @@ export class LocalCluster {
     return name;
   }
 
+  /** The token's page, its DNS records and new machines know the cluster only from its first report. */
+  async #untilReported(): Promise<void> {
+    await this.supervisor.until(
+      "the cluster did not report to the service",
+      this.#founders("running"),
+      async () => {
+        const status = await probeToken(this.#plan.discoveryUrl);
+        return status?.signed?.reported_at;
+      },
+    );
+  }
+
   /** Without a quorum no member can serve, so the call that restores the quorum waits for all of them. */
   async #untilBack(child: Child): Promise<void> {
     const { supervisor } = this;
@@ -198,7 +218,7 @@ export class LocalCluster {
       if (child.state.type === "ended") throw supervisor.exitError(child);
       return child.name !== SERVICE && this.#founders("running").length < this.#quorum;
     };
-    if (probe === probeMember) await this.#untilFoundersServe(lacksQuorum);
+    if (probe === this.#access.probeMember) await this.#untilFoundersServe(lacksQuorum);
     else if (!lacksQuorum())
       await supervisor.untilServing(child, async () => lacksQuorum() || probe(address));
     await supervisor.until(`${child.name} did not open its port`, [child], async () => {
@@ -216,7 +236,7 @@ export class LocalCluster {
       const running = this.#founders("running");
       const reads = running.map(async (child) => {
         if (serving.has(child) || !child.isListening()) return;
-        if (await probeRead(this.#targetOf(child).address)) serving.add(child);
+        if (await this.#access.probeRead(this.#targetOf(child).address)) serving.add(child);
       });
       await Promise.all(reads);
       return (running.length >= this.#quorum && running.every((child) => serving.has(child))) || undefined;
@@ -240,23 +260,26 @@ export class LocalCluster {
     const member = this.#plan.members.find((each) => each.name === name);
     if (member === undefined) return { address: serviceUrl(this.#plan), probe: probeService };
     const isProxy = extrasOf(this.#plan).includes(member);
-    return { address: clientUrl(member), probe: isProxy ? probeProxy : probeMember };
+    return { address: clientUrl(member), probe: isProxy ? probeProxy : this.#access.probeMember };
   }
 
   async #statusOf(child: Child): Promise<ProcessStatus> {
     const { address, probe } = this.#targetOf(child);
     const probed = child.isListening() ? ((await probe(address)) ?? { type: "silent" as const }) : undefined;
-    // The process may have exited during the probe.
+    // The process may have exited during the probe, or have been replaced.
     const { name, state } = child;
-    return { name, address, state: state.type === "running" ? (probed ?? { type: "starting" }) : state };
+    if (state.type !== "running") return { name, address, state };
+    return {
+      name,
+      address,
+      state: probed !== undefined && child.isListening() ? probed : { type: "starting" },
+    };
   }
 
   async #getToken(): Promise<void> {
     let plan = this.#plan;
-    if (plan.discoveryUrl === "") {
-      const { url } = await new DiscoveryClient(serviceUrl(plan)).create(newTokenOf(plan));
-      plan = { ...plan, discoveryUrl: url };
-    }
+    const discoveryUrl = await this.#access.openToken(plan);
+    if (plan.discoveryUrl === "") plan = { ...plan, discoveryUrl };
     if (plan.bootstrap === "dns" && plan.domain === undefined) {
       const ask = async (): Promise<string | undefined> => (await probeToken(plan.discoveryUrl))?.domain;
       const domain = await this.supervisor.until("the service did not name the token's domain", [], ask);
@@ -270,7 +293,9 @@ export class LocalCluster {
   #startMember(member: PlannedMember): Child {
     const { folder, flags } = this.#options;
     const command = [...this.#program, ...memberFlags(this.#plan, member, folder.dataOf(member.name), flags)];
-    return this.supervisor.start(member.name, command);
+    if (member.agentPort === undefined) return this.supervisor.start(member.name, command);
+    const agent = [LAUNCHER, ...listAgentArguments(member, folder.locate("join-url"))];
+    return this.supervisor.start(member.name, [...agent, ...command], { isAgent: true });
   }
 }
 

@@ -12,6 +12,8 @@ export interface PlanOptions {
   /** The number of further members, which become proxies. */
   readonly extra: number;
   readonly dns: boolean;
+  /** Whether the members run under `quorate join`. Absent if the caller cannot run such a cluster. */
+  readonly signed?: boolean;
   /** A real etcd to run as members, or empty for `quorate node`. */
   readonly etcd: string;
   /** The client port of the first member. With 0, all ports are arbitrary. */
@@ -20,6 +22,8 @@ export interface PlanOptions {
 
 const SERVICE_PORT = 8087;
 const DNS_PORT = 8053;
+/** From 2379 to 2384, as on a real machine. */
+const AGENT_PORT_OFFSET = 5;
 
 /**
  * @param given The names of the explicitly set options, which an existing cluster must match.
@@ -33,14 +37,24 @@ export async function openPlan(
 ): Promise<Plan> {
   const plan = folder.read();
   if (plan === undefined) return newPlan(ports, options, given.has("port"));
+  if (plan.bootstrap === "signed" && options.signed === undefined) {
+    throw new RefusedError(
+      "other_cluster",
+      `the cluster in ${folder.path} was created by \`quorate up --signed\``,
+      {
+        advice: "resume it with that command, or choose another dataDir",
+      },
+    );
+  }
   const existing: PlanOptions = {
     size: plan.size,
     extra: plan.members.length - plan.size,
     dns: plan.bootstrap === "dns",
+    signed: plan.bootstrap === "signed",
     etcd: plan.etcd,
     port: options.port === 0 ? 0 : (plan.members[0]?.clientPort ?? 0),
   };
-  for (const name of ["size", "extra", "dns", "etcd", "port"] as const) {
+  for (const name of ["signed", "size", "extra", "dns", "etcd", "port"] as const) {
     if (!given.has(name) || options[name] === existing[name]) continue;
     const setting = settingName(`--${name}`, name);
     const elsewhere = settingName(
@@ -55,20 +69,27 @@ export async function openPlan(
   }
   await ports.take("http", plan.servicePort, SERVICE);
   await ports.take("dns", plan.dnsPort, SERVICE);
-  for (const { name, clientPort } of plan.members) await ports.take("member", clientPort, name);
+  for (const { name, clientPort, agentPort } of plan.members) {
+    await ports.take("member", clientPort, name);
+    if (agentPort !== undefined) await ports.take("http", agentPort, name);
+  }
   return plan;
 }
 
 async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
-  const { size, extra, dns, etcd, port } = options;
+  const { size, extra, dns, signed, etcd, port } = options;
   const members: PlannedMember[] = [];
   for (const [at, name] of memberNames(size + extra).entries()) {
     const clientPort = await (isPortGiven && port !== 0
       ? ports.take("member", port + at * PORT_STEP, "--port")
       : ports.find("member", port));
-    members.push({ name, clientPort, peerPort: clientPort + 1 });
+    const agent = signed && {
+      agentPort: await ports.find("http", port === 0 ? 0 : clientPort + AGENT_PORT_OFFSET),
+    };
+    members.push({ name, clientPort, peerPort: clientPort + 1, ...agent });
   }
   const servicePort = await ports.find("http", port === 0 ? 0 : SERVICE_PORT);
   const dnsPort = await ports.find("dns", port === 0 ? 0 : DNS_PORT);
-  return { size, members, bootstrap: dns ? "dns" : "token", etcd, servicePort, dnsPort, discoveryUrl: "" };
+  const token = signed ? "signed" : "token";
+  return { size, members, bootstrap: dns ? "dns" : token, etcd, servicePort, dnsPort, discoveryUrl: "" };
 }

@@ -5,6 +5,8 @@ export interface PlannedMember {
   readonly name: string;
   readonly clientPort: number;
   readonly peerPort: number;
+  /** Set in a signed cluster, whose members run under `quorate join` and use TLS. */
+  readonly agentPort?: number;
 }
 
 export interface ServicePorts {
@@ -16,10 +18,10 @@ export interface Plan extends ServicePorts {
   /** The first `size` members found the cluster. The others become proxies. */
   readonly size: number;
   readonly members: readonly PlannedMember[];
-  readonly bootstrap: "token" | "dns";
+  readonly bootstrap: "token" | "dns" | "signed";
   /** A real etcd to run as members; empty for `quorate node`. */
   readonly etcd: string;
-  /** Empty until the service has issued a token. */
+  /** Empty until the service has issued a token. For a signed token, this is its page, which holds no secret. */
   readonly discoveryUrl: string;
   /** The token's DNS domain, as the service reported it. Only DNS bootstrap has one. */
   readonly domain?: string;
@@ -31,6 +33,8 @@ export const SERVICE = "discovery";
 export const NETWORK = "network";
 /** The limit for `size`, and for the extra members. */
 export const MEMBERS_MAX = 9;
+/** A smaller cluster loses its quorum with one machine. */
+export const HEALING_SIZE_MIN = 3;
 
 /** Returns `infra1`, `infra2`, and so on. */
 export function memberNames(count: number): readonly string[] {
@@ -38,7 +42,8 @@ export function memberNames(count: number): readonly string[] {
 }
 
 export const clientAddress = ({ clientPort }: PlannedMember): string => `127.0.0.1:${clientPort}`;
-export const clientUrl = (member: PlannedMember): string => `http://${clientAddress(member)}`;
+export const clientUrl = (member: PlannedMember): string =>
+  `${member.agentPort === undefined ? "http" : "https"}://${clientAddress(member)}`;
 export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127.0.0.1:${servicePort}`;
 export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
@@ -63,6 +68,20 @@ export function serviceArguments(ports: ServicePorts, dataDir: string): readonly
   ];
 }
 
+/** Returns the words between `quorate` and the member's own command. */
+export function listAgentArguments({ agentPort }: PlannedMember, joinUrlFile: string): readonly string[] {
+  return [
+    "join",
+    `--secret-file=${joinUrlFile}`,
+    `--agent-port=${agentPort}`,
+    // Nobody wants to watch the default of five minutes.
+    "--replace-after=2s",
+    // After so short a time, a newcomer may also remove a member that was only killed, which must be able to return.
+    "--rejoin",
+    "--",
+  ];
+}
+
 /** Returns flags that work for both `quorate node` and etcd. */
 export function memberFlags(
   plan: Plan,
@@ -70,12 +89,14 @@ export function memberFlags(
   dataDir: string,
   more: readonly string[],
 ): readonly string[] {
+  // An agent derives the listen URLs from the advertised ones, and stays on 127.0.0.1 with them.
+  const hasAgent = plan.bootstrap === "signed";
   return [
     `--name=${member.name}`,
     `--data-dir=${dataDir}`,
-    `--listen-peer-urls=${peerUrl(plan, member)}`,
+    ...(hasAgent ? [] : [`--listen-peer-urls=${peerUrl(plan, member)}`]),
     `--initial-advertise-peer-urls=${peerUrl(plan, member)}`,
-    `--listen-client-urls=${clientUrl(member)}`,
+    ...(hasAgent ? [] : [`--listen-client-urls=${clientUrl(member)}`]),
     `--advertise-client-urls=${clientUrl(member)}`,
     ...discoveryFlags(plan, member),
     ...more,
@@ -83,6 +104,7 @@ export function memberFlags(
 }
 
 function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
+  if (plan.bootstrap === "signed") return [];
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
   const srv = [
     usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${dnsAddress(plan)}`,
@@ -94,5 +116,6 @@ function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
 
 /** etcd 3.4 reads only the SRV records for https. */
 function peerUrl(plan: Plan, { peerPort }: PlannedMember): string {
-  return `${usesOwnResolver(plan) ? "https" : "http"}://127.0.0.1:${peerPort}`;
+  const hasTls = plan.bootstrap === "signed" || usesOwnResolver(plan);
+  return `${hasTls ? "https" : "http"}://127.0.0.1:${peerPort}`;
 }

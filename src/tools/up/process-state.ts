@@ -10,6 +10,7 @@ export type ProcessState =
   | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
   | { readonly type: "service" }
   | { readonly type: "proxy" }
+  | { readonly type: "learner" }
   | {
       readonly type: "member";
       readonly id: string;

@@ -6,6 +6,7 @@ import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { Child } from "./child.ts";
 import type { ClusterFolder } from "./folder.ts";
+import { dropSettings } from "./inherited-variables.ts";
 import { SERVICE, type ServicePorts, serviceArguments, serviceUrl } from "./plan.ts";
 import type { PortClaims } from "./ports.ts";
 import { probeService } from "./probe.ts";
@@ -35,12 +36,13 @@ export class Supervisor {
     this.#timeoutMs = timeoutMs;
   }
 
-  start(name: string, command: readonly string[]): Child {
+  start(name: string, command: readonly string[], { isAgent = false } = {}): Child {
     this.refuseIfStopped();
     const environment = childEnvironment();
     const child = new Child({
       name,
       command,
+      isAgent,
       logFile: this.#folder.logOf(name),
       spawn: (log) => this.reaper.spawn(command, ["ignore", log, log], environment),
     });
@@ -127,11 +129,9 @@ export class Supervisor {
   }
 }
 
-/** Drops the variables that are meant for other clusters, or for this process alone, such as a debugger's. */
 function childEnvironment(): Environment {
-  const foreign = /^(?:ETCD_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
   return {
-    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !foreign.test(name))),
+    ...dropSettings(process.env),
     // The launcher needs a few system programs, and prefers this Node to the one on the PATH.
     PATH: [process.env["PATH"], SYSTEM_PATH].filter(Boolean).join(":"),
     QUORATE_NODE: process.execPath,

@@ -2,9 +2,12 @@
 import { InvariantError, messageOf } from "#lib/errors.ts";
 import { remoteAlertIn } from "../pki/tls-error.ts";
 
+const NODE_ADVICE = "; if the root CA is installed locally, try running Node.js with --use-system-ca";
+
 /** @throws the error itself if it is an InvariantError, which must stop the process. */
 export function failureText(error: unknown): string {
   if (error instanceof InvariantError) throw error;
-  const message = messageOf(error);
+  // Node adds advice about its own flags, which does not apply to quorate's users.
+  const message = messageOf(error).replace(NODE_ADVICE, "");
   return remoteAlertIn(message) ?? message;
 }

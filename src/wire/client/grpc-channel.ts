@@ -10,9 +10,11 @@ import type { ConnectionOptions } from "node:tls";
 import { must } from "#lib/assert.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { timerMs } from "#lib/timer-ms.ts";
+import type { OpenCall } from "./check-cluster.ts";
 import { dial } from "./dial.ts";
 import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
+import { GrpcClientStream } from "./grpc-client-stream.ts";
 import { grpcTarget } from "./grpc-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
 import { proxyFor } from "./proxy-for.ts";
@@ -30,7 +32,11 @@ export interface GrpcChannelOptions {
   readonly connectsOnce?: boolean;
   /** Records how long each TLS handshake lasts. */
   readonly allowance?: HandshakeAllowance | undefined;
+  /** Checks each new connection before it carries a call. A rejection counts as a failure to connect. */
+  readonly verify?: (open: OpenCall) => Promise<void>;
 }
+
+type Metadata = Readonly<Record<string, string | undefined>>;
 
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 1000;
@@ -47,6 +53,8 @@ export class GrpcChannel {
   readonly endpoint: string;
   /** The reason why the last attempt to connect failed. It is cleared when the backoff ends. */
   failure: string | undefined;
+  /** The error behind `failure`. */
+  cause: unknown;
   readonly #target: DialTarget;
   readonly #options: GrpcChannelOptions;
   readonly #closed: AbortSignal;
@@ -94,8 +102,12 @@ export class GrpcChannel {
   }
 
   /** Opens the stream of a call. The channel must be ready. */
-  request(path: string, metadata: Readonly<Record<string, string | undefined>>): ClientHttp2Stream {
+  request(path: string, metadata: Metadata): ClientHttp2Stream {
     const session = must(this.#session, () => `the channel to ${this.endpoint} is not ready`);
+    return this.#requestOn(session, path, metadata);
+  }
+
+  #requestOn(session: ClientHttp2Session, path: string, metadata: Metadata = {}): ClientHttp2Stream {
     const target = this.#target;
     const stream = session.request({
       ":method": "POST",
@@ -126,6 +138,7 @@ export class GrpcChannel {
       if (this.#attempt !== attempt) return;
       // A host with several addresses fails with one error for each.
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
+      this.cause = cause;
       this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : failureText(cause));
     } finally {
       timer.clear();
@@ -184,6 +197,18 @@ export class GrpcChannel {
       ]);
       signal.throwIfAborted();
       if (session.closed || session.destroyed) throw new Error("error reading server preface: EOF");
+      const { verify } = this.#options;
+      if (verify !== undefined) {
+        const limits = {
+          timeoutMs: CONNECT_TIMEOUT_MS,
+          receiveBytesMax: WINDOW_BYTES,
+          signal,
+          closed: this.#closed,
+        };
+        await verify((method) => new GrpcClientStream(method, this.#requestOn(session, method.path), limits));
+        signal.throwIfAborted();
+        if (session.destroyed) throw new Error("error reading from server: EOF");
+      }
     } catch (error) {
       destroy();
       throw error;

@@ -302,7 +302,10 @@ const reasons = (): Readonly<Record<string, Problem>> => ({
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unknownAuthority(),
   CERT_HAS_EXPIRED: { problem: "its certificate has expired" },
   ERR_TLS_CERT_ALTNAME_INVALID: { problem: "its certificate is for another name" },
-  ERR_SSL_WRONG_VERSION_NUMBER: { problem: "it does not use TLS on that port", advice: "try http://" },
+  ERR_SSL_WRONG_VERSION_NUMBER: {
+    problem: "it does not use TLS on that port",
+    advice: "try http://, or quorate+http:// in a join URL",
+  },
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: maybeCertificate(),
 });
 

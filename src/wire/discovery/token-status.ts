@@ -86,7 +86,7 @@ export interface TokenStatus {
   /** Lower-case hex. Absent until the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
   /** Absent until the cluster has reported, like the three fields below. */
-  readonly health?: "healthy" | "degraded" | "silent" | undefined;
+  readonly health?: "healthy" | "degraded" | "split" | "silent" | undefined;
   /** When a member last checked the cluster. RFC 3339. */
   readonly checked_at?: string | undefined;
   /** Why the cluster is not healthy, the worst first. */

@@ -22,7 +22,7 @@ import { formatId } from "../proto/member-id.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import { EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
 
-export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user">;
+export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy">;
 
 export type MemberIdentity = Pick<ResponseHeader, "clusterId" | "memberId">;
 
@@ -54,7 +54,12 @@ export class MemberConnection {
   /** With an identity, the connection is never reopened, and it ends at the first response from another member. */
   constructor(
     endpoint: string,
-    { tls, user, identity }: ConnectionOptions & { readonly identity?: MemberIdentity },
+    {
+      tls,
+      user,
+      ignoresHttpProxy = false,
+      identity,
+    }: ConnectionOptions & { readonly identity?: MemberIdentity },
     allowance = new HandshakeAllowance(),
   ) {
     this.endpoint = endpoint;
@@ -66,6 +71,7 @@ export class MemberConnection {
       isSecure: false,
       tls,
       allowance,
+      ignoresHttpProxy,
       attemptsMax: 1,
       receiveBytesMax: RESPONSE_BYTES_MAX,
       connectsOnce: identity !== undefined,

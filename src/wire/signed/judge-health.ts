@@ -14,6 +14,7 @@ export const REPORT_INTERVAL_MS = 300_000;
 export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
 /** A certificate is a problem during the last tenth of its life, but not for longer than this. */
 const EXPIRY_NOTICE_MS_MAX = 30 * 86_400_000;
+const YEAR_9999_MS = 253_370_764_800_000;
 
 export interface HealthProblem {
   readonly kind:
@@ -103,6 +104,16 @@ export function dropCutOff(
   return announcements.filter(
     ({ kind, name }) => kind !== "no-quorum" || !cutOff.some((member) => member.name === name),
   );
+}
+
+/** The word for a verdict. The metrics count a split cluster as degraded. */
+export function nameHealth({ state, problems }: HealthVerdict): HealthVerdict["state"] | "split" {
+  return problems[0]?.kind === "split" ? "split" : state;
+}
+
+/** Milliseconds since 1970, or undefined for the year 9999, which means "never" (RFC 5280 §4.1.2.5). */
+export function findExpiry(certificate: MemberHealth["certificate"]): number | undefined {
+  return certificate !== undefined && certificate.until < YEAR_9999_MS ? certificate.until : undefined;
 }
 
 /** Whether the last check is recent enough to say how each member is. */

@@ -1,7 +1,13 @@
 /** The messages that the holders of a token's secret sign. Pure. */
+import type { Protection } from "./protection.ts";
 
 /** A signed token has 48 hex digits, so nobody can create an open token of the same name. */
 export const SIGNED_TOKEN = /^[0-9a-f]{48}$/;
+
+/** Enough of a token to tell two clusters or two secrets apart, but not to find the token's page. */
+export function abbreviateToken(token: string): string {
+  return token.slice(0, 12);
+}
 
 /** Two clocks that differ by more than this are not both right. */
 export const CLOCK_SKEW_MAX_MS = 600_000;
@@ -50,7 +56,10 @@ export interface SignedRegistration extends Signed {
   readonly peerUrls: readonly string[];
   /** 32 random hex digits that the machine keeps on its disk. They tell it from an earlier machine at its address. */
   readonly nonce: string;
+  /** The nonces of the earlier disks that have held this place, up to `REPLACED_MAX`. */
+  readonly replaces?: readonly string[] | undefined;
   readonly agentPort?: number | undefined;
+  readonly protection?: Protection | undefined;
 }
 
 export interface ReportedMember {
@@ -74,6 +83,8 @@ export interface MemberHealth {
   readonly state: (typeof MEMBER_STATES)[number];
   /** The member answers, but its agent does not. */
   readonly isAgentSilent?: boolean | undefined;
+  /** As the member's agent tells it. */
+  readonly protection?: Protection | undefined;
   readonly version?: string | undefined;
   readonly dbBytes?: number | undefined;
   /** The validity of the member's certificate that expires first, in milliseconds since 1970. */
@@ -124,6 +135,8 @@ export interface Report extends Signed, TokenSettings, BackupState {
   readonly resizedAt?: number | undefined;
   /** The IDs of the clusters that recoveries have replaced. It is only a hint, which a later recovery inherits. */
   readonly replaces?: readonly string[] | undefined;
+  /** The token whose secret this one was made to replace, from `abbreviateToken`. Every later report repeats it. */
+  readonly succeeds?: string | undefined;
   readonly members: readonly ReportedMember[];
   /** Absent until a member of this cluster has reported. */
   readonly health?: Health | undefined;
@@ -213,3 +226,6 @@ export function sameMembers(a: readonly ReportedMember[], b: readonly ReportedMe
 function fingerprint({ id, name, peerUrls, clientUrls, isLearner, agentPort }: ReportedMember): string {
   return JSON.stringify([id, name, peerUrls, clientUrls, isLearner, agentPort]);
 }
+
+/** Begins the DNS label that is a hash of a token. */
+export const HASHED_LABEL_PREFIX = "dns";

@@ -14,6 +14,7 @@ import {
   type ReportedMember,
   SIGNED_TOKEN,
 } from "./messages.ts";
+import { PROTECTION_LEVELS, type Protection } from "./protection.ts";
 
 /** A message with more members, URLs per member, or characters in a name or URL is refused. */
 const [MEMBERS_MAX, URLS_MAX, TEXT_LENGTH_MAX] = [256, 16, 300];
@@ -30,6 +31,14 @@ const printable = text(/^\P{C}*$/u, `at most ${TEXT_LENGTH_MAX} printable charac
 const url = text(/^https?:\/\/[^\p{C}\s,/?#@]+:\d{1,5}$/u, "a URL such as http://10.0.1.10:2380");
 const time = integer(0, TIME_MAX);
 const port = integer(1, 65_535);
+const nonce = text(/^[0-9a-f]{32}$/, "32 lower-case hex digits");
+
+const LEVELS = { peer: oneOf(PROTECTION_LEVELS), client: oneOf(PROTECTION_LEVELS) };
+const protection = object<Protection>({
+  ...LEVELS,
+  remote: optional(object(LEVELS)),
+  allowsLess: optional(oneOf([true, false])),
+});
 
 const member = object<ReportedMember>({
   id,
@@ -44,6 +53,7 @@ const memberHealth = object<MemberHealth>({
   id,
   state: oneOf(MEMBER_STATES),
   isAgentSilent: optional(oneOf([true, false])),
+  protection: optional(protection),
   version: optional(text(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),
   dbBytes: optional(integer(0)),
   certificate: optional(object({ from: time, until: time })),
@@ -80,7 +90,9 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     name: text(/^[^\p{C}=,]+$/u, 'a name without "=" or ","'),
     peerUrls: list(url, 1, URLS_MAX),
     agentPort: optional(port),
-    nonce: text(/^[0-9a-f]{32}$/, "32 lower-case hex digits"),
+    protection: optional(protection),
+    nonce,
+    replaces: optional(list(nonce, 0, REPLACED_MAX)),
   },
   report: {
     ...SETTINGS,
@@ -89,6 +101,7 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     sequence: integer(1),
     resizedAt: optional(time),
     replaces: optional(list(id, 0, REPLACED_MAX)),
+    succeeds: optional(id),
     members: reportedMembers,
     health: optional(health),
     lastBackup: optional(time),

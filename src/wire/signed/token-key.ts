@@ -2,6 +2,7 @@
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import type { Envelope, Message } from "./messages.ts";
+import { addChecksum } from "./secret-checksum.ts";
 import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "./verify-message.ts";
 
 /** The DER that precedes the 32 bytes of a private key (RFC 8410 §7). */
@@ -14,12 +15,14 @@ export type Unsigned<M = Message> = M extends Message ? Omit<M, "token"> : never
 /** The secret is in a private field, so neither JSON nor `util.inspect` shows it. */
 export class TokenKey {
   readonly token: string;
+  /** While a cluster's secret is being replaced, the key of its previous join URL. */
+  readonly previous: TokenKey | undefined;
   readonly #secret: string;
   readonly #privateKey: KeyObject;
   readonly #publicKey: string;
 
   /** @param secret 64 hex digits; a new secret by default. @throws RefusedError bad_secret, which does not quote it. */
-  constructor(secret: string = randomBytes(SECRET_BYTES).toString("hex")) {
+  constructor(secret: string = addChecksum(randomBytes(SECRET_BYTES).toString("hex")), previous?: TokenKey) {
     if (secret.length !== 2 * SECRET_BYTES || !/^[0-9a-f]*$/.test(secret)) {
       const fault =
         secret.length === 2 * SECRET_BYTES
@@ -28,10 +31,11 @@ export class TokenKey {
       throw new RefusedError(
         "bad_secret",
         `${fault}, but must be ${2 * SECRET_BYTES} lower-case hex digits`,
-        { advice: 'copy the whole join URL again, including everything after "#"' },
+        { advice: "copy the whole secret again" },
       );
     }
     this.#secret = secret;
+    this.previous = previous;
     const key = Buffer.concat([PRIVATE_KEY_PREFIX, this.derive("signing")]);
     this.#privateKey = createPrivateKey({ key, format: "der", type: "pkcs8" });
     const der = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
@@ -40,9 +44,16 @@ export class TokenKey {
   }
 
   /** Returns 32 bytes that reveal neither the secret nor the key for another purpose. */
-  derive(purpose: "signing" | "backup name" | "backup content" | "agent port" | "peer CA"): Buffer {
+  derive(
+    purpose: "signing" | "backup name" | "backup content" | "agent port" | "peer CA" | "client CA",
+  ): Buffer {
     const secret = Buffer.from(this.#secret, "hex");
     return Buffer.from(hkdfSync("sha256", secret, "", `quorate ${purpose} key 1`, SECRET_BYTES));
+  }
+
+  /** Whether this key or its previous one belongs to any of the tokens. */
+  matchesAny(tokens: readonly (string | undefined)[]): boolean {
+    return tokens.includes(this.token) || this.previous?.matchesAny(tokens) === true;
   }
 
   sign(unsigned: Unsigned): Envelope {

@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, linkSync, readFileSync, renameSync, statSync } from "node:fs";
+import { copyFileSync, linkSync, mkdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { request } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { connect, createServer, type Socket } from "node:net";
@@ -215,11 +215,12 @@ describe("the agent's port", () => {
     expect(await call(address).status()).toEqual(STATUS);
   });
 
-  it("takes a free port if the default is in use, and keeps it after a restart", async () => {
+  it("takes a free port if the default is in use, and keeps it after a restart if the machine has joined", async () => {
     const first = await openTestPort({ agentPort: "default" });
     const second = await openTestPort({ agentPort: "default" });
     expect(second.address).not.toBe(first.address);
     await Promise.all([first.port.close(), second.port.close()]);
+    mkdirSync(join(second.dataDir, "member"));
     const again = await openTestPort({ agentPort: "default", dataDir: second.dataDir });
     expect(again.address).toBe(second.address);
     expect([...second.faults, ...again.faults]).toEqual([]);

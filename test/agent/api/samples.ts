@@ -56,6 +56,7 @@ export const GREETING: Greeting = { from: contact, serving: cluster, lineage, ab
 export const STATE: AgentState = {
   ...recovery,
   token: "1".repeat(48),
+  previousToken: "2".repeat(48),
   member: { ...cluster, memberId: "a1", generation: 1, removal: "left" },
   mayFence: true,
   founding: "install",
@@ -105,6 +106,7 @@ export const STATUS: MachineStatus = {
     problem: "slow",
   },
   takesBackups: true,
+  secrets: [{ id: "e3", succeeds: "01d", hasBackup: true }],
   version: "0.4.0",
   freeBytes: 1e9,
   time: 7,

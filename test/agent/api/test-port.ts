@@ -11,11 +11,12 @@ import type { Issued } from "#test/support/certificates.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 import { freePort } from "#test/support/ports.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { addChecksum } from "#wire/signed/secret-checksum.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { STATUS } from "./samples.ts";
 
-export const KEY = new TokenKey("1".repeat(64));
-export const OTHER_KEY = new TokenKey("2".repeat(64));
+export const KEY = new TokenKey(addChecksum("1".repeat(64)));
+export const OTHER_KEY = new TokenKey(addChecksum("2".repeat(64)));
 
 interface TestPortOptions {
   /** etcd's flags. */
@@ -35,6 +36,7 @@ export async function openTestPort(options: TestPortOptions = {}) {
   const api = {
     status: vi.fn<AgentApi["status"]>().mockResolvedValue(STATUS),
     inspect: vi.fn<AgentApi["inspect"]>().mockResolvedValue(STATUS),
+    callBack: vi.fn<AgentApi["callBack"]>(() => Promise.resolve({})),
     greet: vi.fn<AgentApi["greet"]>((greeting) => Promise.resolve(greeting)),
     freeze: vi.fn<AgentApi["freeze"]>().mockResolvedValue(),
     recover: vi.fn<AgentApi["recover"]>().mockResolvedValue(),
@@ -42,7 +44,7 @@ export async function openTestPort(options: TestPortOptions = {}) {
   const settings = {
     member: toMemberSettings(nodeConfig(`--data-dir=${dataDir}`, ...flags)),
     agentPort: agentPort === "default" ? undefined : agentPort,
-    token: { url: `http://127.0.0.1:1/${KEY.token}` },
+    token: { name: KEY.token },
   };
   const port = new AgentPort({ settings, openKey, logger: silentLogger });
   const faults: (Problem | undefined)[] = [];

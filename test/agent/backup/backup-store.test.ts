@@ -141,3 +141,27 @@ test("a listing of more than 100,000 files fails, and is not read to its end", a
   await expect(store.list()).rejects.toMatchObject({ code: "backup_failed" });
   expect(listed).toBe(100_001);
 });
+
+const BOTH_SECRETS = encryptedFormat(new TokenKey("2".repeat(64), new TokenKey("1".repeat(64))));
+
+test("a new secret reads the previous one's backups without pruning them, and hides its own", async () => {
+  const old = open();
+  const name = await old.save(info(1));
+  const { store, save, revisions } = open(BOTH_SECRETS, old.destination);
+  for (const revision of [2, 3]) await save(info(revision), 1);
+  expect([await revisions(), await old.revisions()]).toEqual([[3, 1], [1]]);
+  const file = join(temporaryFolder(), "snapshot");
+  await store.download(name, file);
+  expect(readFileSync(file, "utf8")).toBe("secret data 1");
+});
+
+test("the previous secret's backups are deleted only if the newest of the new secret is intact", async () => {
+  const old = open();
+  await old.save(info(1));
+  const { store, files, save, revisions } = open(BOTH_SECRETS, old.destination);
+  await expect(store.deletePrevious()).rejects.toThrow("no backup with the new secret");
+  files.set(await save(info(2)), Buffer.alloc(100));
+  await expect(store.deletePrevious()).rejects.toThrow("read the newest backup");
+  await save(info(3));
+  expect([await store.deletePrevious(), await revisions()]).toEqual([1, [3, 2]]);
+});

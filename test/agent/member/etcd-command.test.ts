@@ -5,16 +5,18 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
+import { formatJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
 
 const TOKEN_URL = "http://service/token";
 const STATE = { "initial-cluster-state": "existing" };
 
 const command = (line: string, environment = {}, discovery = TOKEN_URL): EtcdCommand =>
-  new EtcdCommand({ argv: line.split(" "), environment }, discovery);
+  new EtcdCommand({ argv: line.split(" "), environment }, { discovery });
 
-const SIGNED_URL = `http://service/${"a".repeat(48)}`;
+const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 
 function readJoin(etcd: EtcdCommand, ...flags: string[]): JoinCommand {
   return readJoinCommand(parseFlags(JOIN_FLAGS, flags, {}), etcd, {});
@@ -69,16 +71,38 @@ test("join passes unknown arguments to etcd unchanged", () => {
     .map((parts) => parts.join(""));
   fc.assert(
     fc.property(fc.array(word), (argv) => {
-      expect(new EtcdCommand({ argv, environment: {} }, TOKEN_URL).forRestart("").argv).toEqual(argv);
+      expect(
+        new EtcdCommand({ argv, environment: {} }, { discovery: TOKEN_URL }).forRestart("").argv,
+      ).toEqual(argv);
     }),
   );
 });
 
 test("with a join URL, join ignores how an adopted cluster began", () => {
-  const url = `http://service/${"a".repeat(48)}`;
-  const etcd = command("etcd --initial-cluster a=http://a:1", { ETCD_DISCOVERY_SRV: "old" }, `${url}#secret`);
-  expect(etcd.config).toMatchObject({ discovery: url, discoverySrv: "" });
-  expect(etcd.secret).toBe("secret");
+  const etcd = command("etcd --initial-cluster a=http://a:1", { ETCD_DISCOVERY_SRV: "old" }, JOIN_URL);
+  expect(etcd.config).toMatchObject({ discovery: toPageUrl(JOIN_URL), discoverySrv: "" });
+  expect(etcd.discovery.text).toBe(JOIN_URL);
+});
+
+test.for([
+  ["etcd", TOKEN_URL],
+  [`etcd --discovery ${TOKEN_URL}`, ""],
+  ["etcd --discovery-srv example.com", ""],
+  ["etcd --discovery-token t --discovery-endpoints http://service:1", ""],
+] as const)(
+  "`%s` under --discovery %j ignores an inherited join URL, and does not pass it on",
+  ([line, flag]) => {
+    const etcd = command(line, { QUORATE_JOIN_URL: JOIN_URL }, flag);
+    expect(readJoin(etcd).hasJoinUrl).toBe(false);
+    expect(etcd.forRestart("")).toEqual({ argv: ["etcd"], environment: {} });
+  },
+);
+
+test("QUORATE_JOIN_URL beats the variables that an adopted cluster began with, and --secret-file beats both", () => {
+  const variables = { QUORATE_JOIN_URL: JOIN_URL, ETCD_DISCOVERY: TOKEN_URL };
+  expect(readJoin(command("etcd", variables, "")).settings.token.joinUrl).toBe(JOIN_URL);
+  const { token } = readJoin(command("etcd --secret-file /url", variables, "")).settings;
+  expect(token).toMatchObject({ joinUrl: undefined, secretFile: "/url" });
 });
 
 test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {
@@ -86,7 +110,7 @@ test("a restart keeps a file's secret from etcd even if the data directory canno
   vi.stubEnv("TMPDIR", folder);
   onTestFinished(() => void vi.unstubAllEnvs());
   const file = join(folder, "etcd.yaml");
-  writeFileSync(file, `name: a\ndiscovery: http://service/${"a".repeat(48)}#secret\n`);
+  writeFileSync(file, `name: a\ndiscovery: ${JOIN_URL}\n`);
   const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").forRestart(
     join(folder, "missing"),
   ).argv;
@@ -97,10 +121,12 @@ test("join also finds its flags among the member's settings, and passes none of 
   const variables = {
     ETCD_JOIN_ONLY: "true",
     ETCD_BACKUP_TO: "/b",
-    QUORATE_DISCOVERY: SIGNED_URL,
-    QUORATE_SECRET: "s",
+    QUORATE_DISCOVERY: JOIN_URL,
+    QUORATE_JOIN_URL: "damaged",
+    QUORATE_PREVIOUS_JOIN_URL: "damaged",
+    ANY_NAME: JOIN_URL,
   };
-  const etcd = command("quorate node --rejoin --replace-after 7s --backup-keep=2", variables, SIGNED_URL);
+  const etcd = command("quorate node --rejoin --replace-after 7s --backup-keep=2", variables, JOIN_URL);
   expect(readJoin(etcd, "--backup-keep=24").settings).toMatchObject({
     policy: { joinOnly: true, rejoin: true, replaceAfterMs: 7000 },
     backup: { to: "/b", keep: 24 },
@@ -110,7 +136,7 @@ test("join also finds its flags among the member's settings, and passes none of 
 });
 
 test("an agent's settings survive JSON, even without a quota", () => {
-  const etcd = command("etcd --quota-backend-bytes=-1 --tls-min-version TLS1.3", {}, `${SIGNED_URL}#secret`);
+  const etcd = command("etcd --quota-backend-bytes=-1 --tls-min-version TLS1.3", {}, JOIN_URL);
   const { settings } = readJoin(etcd, "--agent-port=2384");
   expect(settings).toMatchObject({
     agentPort: 2384,
@@ -120,7 +146,7 @@ test("an agent's settings survive JSON, even without a quota", () => {
 });
 
 test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
-  const [folder, signed] = [temporaryFolder(), `http://service/${"a".repeat(48)}`];
+  const [folder, signed] = [temporaryFolder(), JOIN_URL];
   const [forced, file] = [{ ETCD_FORCE_NEW_CLUSTER: "true" }, join(folder, "etcd.yaml")];
   const plain = { argv: ["etcd"], environment: {} };
   expect(command("etcd --force-new-cluster", {}, signed).forRestart(folder)).toEqual(plain);
@@ -135,7 +161,7 @@ test("a file may tell a machine to wait, and etcd never sees that value", () => 
   const folder = temporaryFolder();
   const file = join(folder, "etcd.yaml");
   writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
-  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", `http://service/${"a".repeat(48)}`], {});
+  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", JOIN_URL], {});
   const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
   expect(readJoin(etcd).settings.policy.isSpare).toBe(true);
   const [, flag = ""] = etcd.forRestart(folder).argv;

@@ -46,12 +46,13 @@ function machine(answer: (nowMs: number) => Answer, { joinOnly = false, views = 
     return Promise.resolve({ status, headers, body: JSON.stringify(json), bytes: new Uint8Array() });
   };
   const founding = new Founding(
-    { name: "a", peerUrls: urlsOf("a"), joinOnly },
+    { name: "a", peerUrls: urlsOf("a"), protection: { peer: "plain", client: "plain" }, joinOnly },
     {
       token: openReader(
         new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
       ),
       probe: { views: () => Promise.resolve(views) },
+      checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
       mark: {
         read: () => seen.nonce,
         create: () => (seen.nonce = OWN_NONCE),
@@ -192,4 +193,18 @@ test("a newcomer whose founders have never reported learns that it may need a ne
     type: "wait",
     reason: expect.stringContaining("new --signed") as string,
   });
+});
+
+test("a founder does not start if the service lists another one under its old and its new name", async () => {
+  const registrations = [registration("b"), registration("renamed")];
+  const { founding } = machine(() => ({ descriptor: descriptor(3), registrations }));
+  await expect(founding.begin()).rejects.toThrow("still waiting");
+  expect(await founding.look()).toMatchObject({ reason: expect.stringContaining("one machine twice") });
+});
+
+test("a founder that has moved after the token was completed learns its registered name and address", async () => {
+  const registrations = [registration("old", OWN_NONCE)];
+  const { founding, seen } = machine(() => ({ descriptor: descriptor(1), registrations }));
+  seen.nonce = OWN_NONCE;
+  expect(await founding.look()).toMatchObject({ reason: expect.stringContaining("old=http://old:2380") });
 });

@@ -47,11 +47,15 @@ function beginAt(token: SignedToken, nonce: string, date: number): Promise<Found
   const ports = {
     token: openReader(token),
     probe: { views: () => Promise.resolve([]) },
+    checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
     mark,
     clock,
     logger: silentLogger,
   };
-  return new Founding({ ...FOUNDER, joinOnly: false }, ports).begin();
+  return new Founding(
+    { ...FOUNDER, protection: { peer: "plain", client: "plain" }, joinOnly: false },
+    ports,
+  ).begin();
 }
 
 test.for([

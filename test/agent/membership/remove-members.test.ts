@@ -12,7 +12,7 @@ test.for([
 ] as const)("a removal that times out with %s says: %s", async ([code, advice]) => {
   vi.spyOn(LeaderCluster.prototype, "roster").mockRejectedValue(new EnvironmentError(code, "it failed"));
   const stop = new AbortController();
-  const removal = { report: report(0, 1), signal: stop.signal, timeoutMs: 1000, note: () => stop.abort() };
+  const removal = { cluster: report(0, 1), signal: stop.signal, timeoutMs: 1000, note: () => stop.abort() };
   const leaving = removeMembers(removal as unknown as Removal, (departure) => departure.leave("m1"));
   await expect(leaving).rejects.toThrow(advice);
 });

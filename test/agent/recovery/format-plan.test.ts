@@ -118,6 +118,7 @@ describe("the three sentences of a plan", () => {
     expect(showPlan([makeSurvivor(1, {}, BACKUP), makeSurvivor(2)], { time: "latest", size: 1 })).toEqual([
       "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z.",
       "Every write after that backup, which is 60 minutes old, WILL BE LOST, and so will all v2 keys.",
+      "Users and roles go back too. If you enabled users after that backup, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
       "Clients get no answer until it runs, the present state is backed up first, and each machine keeps its present data in an aside-… folder.",
     ]);
   });

@@ -3,14 +3,14 @@ import { pageText } from "#cli/commands/docs.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
-  const text = await pageText("cluster/replace", "run-under-systemd");
+  const text = await pageText("cluster/start", "run-under-systemd");
   expect(text.match(/^#+ .*/gm)).toEqual([
     "## Run under systemd",
-    "# join.conf",
-    "# join.env",
-    "### With quorate's own server",
     "# node.env",
+    "### From the examples to systemd",
   ]);
+  const earlier = await pageText("cluster/start", "start-three-members");
+  expect(earlier.match(/^#+ .*/gm)).toEqual(["## Start three members"]);
 });
 
 test("the index has a command for every page", async () => {

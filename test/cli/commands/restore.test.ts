@@ -1,12 +1,14 @@
 /** Mistakes that `quorate restore` finds before it contacts anything. */
+
 import { expect, it } from "vitest";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 
 const KEY = new TokenKey();
 const WORDS: Readonly<Record<string, string>> = {
-  JOIN_URL: `http://127.0.0.1:1/${KEY.token}#${KEY.reveal()}`,
-  SAME_TOKEN_ELSEWHERE: `http://127.0.0.1:2/${KEY.token}#${KEY.reveal()}`,
+  JOIN_URL: formatJoinUrl("http://127.0.0.1:1", KEY),
+  SAME_TOKEN_ELSEWHERE: formatJoinUrl("http://127.0.0.1:2", KEY),
   OPEN_URL: `http://127.0.0.1:1/${"a".repeat(32)}`,
 };
 
@@ -21,7 +23,7 @@ it.for([
   ["--discovery JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
   ["--discovery JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
   ["--discovery OPEN_URL --time latest", "open token"],
-  ["--time latest", "--discovery is missing"],
+  ["--time latest", "the join URL is missing"],
 ] as const)("`quorate restore %s` is a usage error that says: %s", async ([flags, expected]) => {
   const { code, stdout, stderr } = await runHere([
     "restore",

@@ -231,7 +231,8 @@ test("a running service's registry is backed up, and restored as `quorate backup
 
   expect(await quorate(["backup", "--data", data])).toMatchObject({
     code: 2,
-    stderr: "quorate: missing FILE, --to or --from; see `quorate backup --help`\n",
+    stderr:
+      "quorate: missing FILE, --to or --from; see `quorate backup --help`, or list a cluster's backups with --list\n",
   });
 });
 

@@ -1,5 +1,7 @@
 /** Mistakes with signed tokens that the commands find before they contact anything. */
+
 import { expect, onTestFinished, test } from "vitest";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { quorate, serveHttp } from "../support/command.ts";
 import { runHere } from "../support/run-here.ts";
@@ -7,7 +9,7 @@ import { runHere } from "../support/run-here.ts";
 const KEY = new TokenKey();
 const SIGNED = `http://127.0.0.1:1/${KEY.token}`;
 const WORDS: Readonly<Record<string, string>> = {
-  JOIN_URL: `${SIGNED}#${KEY.reveal()}`,
+  JOIN_URL: formatJoinUrl("http://127.0.0.1:1", KEY),
   BARE_URL: SIGNED,
   EXISTING: import.meta.dirname,
   OPEN_URL: `http://127.0.0.1:1/${"a".repeat(32)}`,
@@ -18,20 +20,29 @@ test.for([
   ["new --signed --member a=http://a:2380", 2, "cannot declare members"],
   ["new --signed --owner-key-file owner.key", 2, "has no owner key"],
   ["adopt --discovery JOIN_URL", 2, "--endpoints is missing"],
+  ["adopt --discovery= --endpoints a:2379", 2, "expected a join URL"],
+  ["status JOIN_URL", 2, "put the join URL in QUORATE_JOIN_URL"],
+  ["join --discovery JOIN_URL -- --name a", 2, "quorate join -- etcd FLAGS"],
+  ["adopt", 2, "set QUORATE_JOIN_URL instead"],
+  ["adopt --delete-backups backups", 2, "needs --finish"],
+  ["adopt --finish --discovery JOIN_URL", 2, "QUORATE_PREVIOUS_JOIN_URL"],
   ["adopt --endpoints a:2379 --yes", 2, "--yes needs --discovery"],
   ["adopt --endpoints a:2379 --discovery OPEN_URL", 2, "leave it out to get a join URL"],
   ["adopt --endpoints a:2379 --discovery JOIN_URL --server http://b", 2, "change the server in --discovery"],
-  ["recover", 2, "--discovery is missing"],
+  ["recover", 2, "the join URL is missing"],
   ["recover --discovery OPEN_URL", 2, "without-a-join-url"],
-  ["leave --name a", 2, "--discovery is missing"],
+  ["leave --name a", 2, "the join URL is missing"],
   ["leave --discovery JOIN_URL", 2, "--name is missing"],
   ["leave --discovery OPEN_URL --name a", 2, "quorate adopt"],
-  ["leave --discovery JOIN_URL --name a --user root:secret", 2, "--cacert"],
+  ["leave --discovery JOIN_URL --name=", 2, "--name is empty"],
+  ["credentials --discovery JOIN_URL", 2, "--dir is missing"],
+  ["credentials --discovery OPEN_URL --dir app", 2, "quorate pki"],
+  ["backup --list snapshot.db", 2, "--list cannot be combined"],
   ["join --discovery OPEN_URL --discovery-fallback wait -- etcd", 2, "wait needs a join URL"],
   ["token resize OPEN_URL 5", 2, "quorate adopt"],
-  ["token resize 5 JOIN_URL", 2, "expected a join URL and a number"],
+  ["token resize 5 JOIN_URL", 2, "expected a number of members"],
   ["backup --from backups --discovery JOIN_URL EXISTING", 1, "exists; move it away"],
-  ["token delete BARE_URL", 1, "its secret is missing"],
+  ["token delete BARE_URL", 1, "page was given in place of the join URL"],
   ["token show JOIN_URL", 2, "missing --access-key-file"],
   ["discover --discovery JOIN_URL", 1, "quorate join"],
 ] as const)("quorate %s exits with %i and says: %s", async ([line, code, advice]) => {
@@ -42,7 +53,7 @@ test.for([
 
 test("quorate recover reads the join URL from ETCD_DISCOVERY, as a member does", async () => {
   const { stderr } = await quorate(["recover"], { env: { ETCD_DISCOVERY: WORDS["BARE_URL"] ?? "" } });
-  expect(stderr).toContain("its secret is missing");
+  expect(stderr).toContain("page was given in place of the join URL");
 });
 
 test("--timeout ends a shrink whose members do not answer", async () => {
@@ -54,7 +65,7 @@ test("--timeout ends a shrink whose members do not answer", async () => {
   const state = JSON.stringify({ registrations: [], report: KEY.sign({ purpose: "report", ...facts }) });
   const service = await serveHttp((_request, response) => response.end(state));
   onTestFinished(service.close);
-  const joinUrl = `${service.url}/${KEY.token}#${KEY.reveal()}`;
+  const joinUrl = formatJoinUrl(service.url, KEY);
   expect(await quorate(["token", "resize", joinUrl, "1", "--timeout=1s"])).toMatchObject({
     code: 1,
     stderr: expect.stringContaining("not finished after 1s"),

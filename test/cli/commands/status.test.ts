@@ -1,5 +1,6 @@
 import { expect, it, vi } from "vitest";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { STATUS } from "#test/agent/api/samples.ts";
 import { KEY, OTHER_KEY, openTestPort, toPeerFlags } from "#test/agent/api/test-port.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
@@ -10,7 +11,7 @@ import { runHere } from "../support/run-here.ts";
 const SERVICE = "http://127.0.0.1:1";
 
 function runStatus(args: readonly string[], key = KEY) {
-  return runHere(["status", "--discovery", `${SERVICE}/${key.token}#${key.reveal()}`, ...args]);
+  return runHere(["status", "--discovery", formatJoinUrl(SERVICE, key), ...args]);
 }
 
 /** The agent of a healthy cluster of one. */
@@ -65,6 +66,13 @@ it("exits with 1 for a degraded cluster, and escapes what its machines say", asy
     state: "degraded",
     machines: [{ waitingFor: reason }],
     findings: [{ code: "cannot-report" }],
+  });
+});
+
+it("does not call a cluster degraded if no machine answers", async () => {
+  expect(await runStatus(["--machine", "127.0.0.1:1"])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("The cluster is unreachable."),
   });
 });
 

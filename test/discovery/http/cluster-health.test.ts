@@ -171,11 +171,12 @@ test.for([
 ] as const)(
   "a healthy cluster with a %s announcement is shown as %s until that expires",
   async ([kind, word, degraded]) => {
-    const { cluster, clock, discovery, text, pass } = await open();
+    const { cluster, clock, discovery, text, json, pass } = await open();
     const { path, post, report } = cluster("prod");
     await report();
     await post(announcement(clock.now, 4, kind));
     expect(await text(path, { accept: "text/html" })).toContain(`The cluster is ${word}`);
+    expect(await json(`${path}?status`)).toMatchObject({ health: word });
     await expect.poll(() => discovery.health).toEqual({ healthy: 1 - degraded, degraded, silent: 0 });
     pass(ANNOUNCEMENT_TTL_MS);
     expect(await text(path, { accept: "text/html" })).toContain("The cluster is healthy");

@@ -53,7 +53,7 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
 test.for([true, false])("no v3 request lists or changes a signed token (exists: %s)", async (exists) => {
   const { url, key, token, expectUnchanged } = await open(exists);
   const client = new FaceClient(url);
-  for (const name of [token, `${token}#${key.reveal()}`, `https:/example.com/${token}#${key.reveal()}`]) {
+  for (const name of [token, `https:/example.com/${token}`, `quorate:/${key.reveal()}@example.com`]) {
     const folder = `/_etcd/registry/${name}`;
     const members = { key: utf8(`${folder}/members/`), rangeEnd: utf8(`${folder}/members0`) };
     const watching = client.watch();
@@ -63,7 +63,7 @@ test.for([true, false])("no v3 request lists or changes a signed token (exists: 
       await client.refusal(client.put(`${folder}/members/b2`, "b=http://10.0.0.2:2380")),
       (await watching.next()).cancelReason,
     ])
-      expect(refusal).toMatch(/^(?:7 )?this is a signed token[^#]*quorate join[^#]*$/);
+      expect(refusal).toMatch(/^(?:7 )?this is a signed token[^@]*quorate join[^@]*$/);
     expect((await client.range(members)).kvs).toEqual([]);
   }
   await expectUnchanged();

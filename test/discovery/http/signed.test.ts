@@ -90,7 +90,9 @@ test("a conflicting signed registration is refused, and listed in the status", a
   await send(descriptor(now));
   await send(registration(now, 1));
   expect(await post(registration(now, 2, { name: "m1" }))).toMatchObject({ status: 400 });
-  expect(await post(registration(now, 1, { name: "other" }))).toMatchObject({ status: 403 });
+  expect(await post(registration(now, 2, { name: "other", peerUrls: member(1).peerUrls }))).toMatchObject({
+    status: 403,
+  });
   expect(await send(registration(now, 3, { peerUrls: ["http://224.0.0.1:2380"] }))).toBe(400);
   expect((await status()).refusals.map(({ name }) => name)).toEqual(["m1", "other", "m3"]);
 });
@@ -180,6 +182,23 @@ test("of the tokens that ask for a domain at once, one gets it", async () => {
   expect((await app.request("/new?domain=example.com")).status).toBe(409);
   await send({ purpose: "deletion", time: now }, { to: answers[0] === 200 ? a : b });
   expect(await ask(answers[0] === 200 ? b : a)).toBe(200);
+});
+
+test("a token claims the domain in its report once that is free, with a current descriptor and a creation key", async () => {
+  const { send, status, now } = await open({ access: keyFiles(), allowedDomains: ["example.com"] });
+  const domain = "example.com";
+  const owner = { to: new TokenKey(), credential: TEAM };
+  const claim = (time = now, name = domain) => send(descriptor(time, { domain: name }), { credential: TEAM });
+  await send(descriptor(now, { domain }), owner);
+  await send(descriptor(now), { credential: TEAM });
+  expect([await send(report(now, 1, { domain })), await claim()]).toEqual([200, 403]);
+  await send({ purpose: "deletion", time: now }, owner);
+  await claim(now, "other.example.com");
+  expect([await claim(now - LONG_AGO_MS), await send(descriptor(now, { domain })), await claim()]).toEqual([
+    400, 401, 200,
+  ]);
+  expect(await status()).toMatchObject({ domain });
+  expect(await send(descriptor(now, { domain }), { ...owner, to: new TokenKey() })).toBe(403);
 });
 
 test("a deleted token comes back only through a descriptor that is newer than the deletion", async () => {
@@ -333,13 +352,32 @@ test("the page of a signed token offers only quorate's commands, at every stage"
   const now = (clock.now = Date.now());
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)]) {
     expect(await send(message)).toBe(200);
-    expect(await page()).toMatch(
-      /quorate join --discovery "\$JOIN_URL" -- etcd --name[^]*join --discovery "\$JOIN_URL" -- quorate node --name/,
+    expect(await page()).toContain(
+      "<code>QUORATE_JOIN_URL=&#39;quorate://SECRET@discovery.example.com&#39; quorate join</code>",
     );
     expect(await page()).not.toMatch(
       /(?<!-- )(?:etcd|quorate node) --|--discovery(?:-| [^"])|-X DELETE|\/new/,
     );
   }
+});
+
+test("a signed token waits for its founders, is silent until they report, and says that they use plain text", async () => {
+  const { app, path, send, status, clock } = await open();
+  const page = async () => (await app.request(path, { headers: { accept: "text/html" } })).text();
+  clock.now = Date.now();
+  await send(descriptor(clock.now, { size: 1 }));
+  expect(await page()).toMatch(/Waiting for founders[^]*mutual TLS/);
+  expect((await status()).summary).toBe("waiting for founders: 0 of 1 member registered");
+  await send(registration(clock.now, 1));
+  expect(await page()).toMatch(/The cluster is silent[^]*peer traffic is <b>unencrypted/);
+  expect((await status()).health).toBe("silent");
+});
+
+test("a signed token does not claim to wait for founders after its founding window", async () => {
+  const { send, status, clock } = await open();
+  await send(descriptor(clock.now, { foundUntil: clock.now + 1000 }));
+  clock.now += 1001;
+  expect((await status()).summary).toBe("the founding window has ended with 0 of 3 members registered");
 });
 
 test("a signed token's DNS name finds it again after a deletion and an adoption", async () => {
@@ -385,4 +423,37 @@ test("the page, the admin list and DNS show the members of the latest report", a
     "_etcd-client-ssl._tcp.z": [{ target: "a2-client.z", port: 443 }],
     "a2-client.z": ["10.9.0.2"],
   });
+});
+
+test("a founder's nonce moves its registration, and no replay brings an earlier one back", async () => {
+  const { key, send, read, status, now } = await open();
+  const firstDisk = registration(now, 1);
+  const disk = { nonce: "d".repeat(32), replaces: [firstDisk.nonce] };
+  const earlier = [firstDisk, registration(now + 1, 1, disk)];
+  const kept = [registration(now, 2), registration(now + 2, 4, disk)].map((each) => key.sign(each));
+  for (const each of [descriptor(now), ...earlier, ...kept, ...earlier]) expect(await send(each)).toBe(200);
+  expect(await status()).toMatchObject({ members: [{ name: "m2" }, { name: "m4" }], refusals: [] });
+
+  expect(await send(registration(now + 3, 5, { ...disk, name: "m2" }))).toBe(400);
+  expect((await read()).registrations).toEqual(kept);
+});
+
+test("a founder can change its name, but not once the token is complete", async () => {
+  const { send, status, now } = await open();
+  await send(descriptor(now, { size: 2 }));
+  await send(registration(now, 1));
+  await send(registration(now + 1, 1, { name: "renamed" }));
+  await send(registration(now, 2));
+  await send(registration(now + 2, 1, { name: "late" }));
+  expect(await status()).toMatchObject({ state: "complete", members: [{ name: "renamed" }, { name: "m2" }] });
+});
+
+test("of two founders with different protection that register at once, only one gets a place", async () => {
+  const { send, now } = await open();
+  await send(descriptor(now, { size: 2 }));
+  const statuses = await Promise.all([
+    send(registration(now, 1, { protection: { peer: "derived", client: "plain" } })),
+    send(registration(now, 2, { protection: { peer: "derived", client: "derived" } })),
+  ]);
+  expect(statuses.toSorted((a, b) => a - b)).toEqual([200, 400]);
 });

@@ -13,10 +13,14 @@ test.for([
   expect([tokenOfV3Name(name), v3NameOf(token as Token)]).toEqual([token, name]);
 });
 
-test.for([SIGNED, `${SIGNED}#secret`, `http:/host/${SIGNED}`, `https://host/base/${SIGNED}#secret`])(
-  "the v3 name %s means the signed token, and never becomes a custom token that stores the secret",
+test.for([SIGNED, `http:/host/${SIGNED}`, `https://host/base/${SIGNED}`])(
+  "the v3 name %s means the signed token",
   (name) => expect(tokenOfV3Name(name)).toBe(SIGNED),
 );
+
+test("a join URL as a v3 name never becomes a custom token that stores the secret", () => {
+  expect(tokenOfV3Name(`quorate:/${"5e".repeat(32)}@host`)).toBe("0".repeat(48));
+});
 
 test.for(["discovery/a", "_etcd/registry/", `_etcd/registry/${TOKEN}`, `_etcd/registry/${SIGNED}`, SIGNED])(
   "the token %s has no v3 name",

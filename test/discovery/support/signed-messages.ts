@@ -24,7 +24,7 @@ export function registration(
   more: Partial<SignedRegistration> = {},
 ): Unsigned<SignedRegistration> {
   const { name, peerUrls } = member(n);
-  return { purpose: "registration", time, name, peerUrls, nonce: "0".repeat(32), ...more };
+  return { purpose: "registration", time, name, peerUrls, nonce: String(n).padStart(32, "0"), ...more };
 }
 
 export function report(time: number, sequence: number, more: Partial<Report> = {}): Unsigned<Report> {

@@ -7,9 +7,9 @@ const BARE_URL = `https://service/${"a".repeat(48)}`;
 
 test.for([
   ["discovery", BARE_URL],
-  ["discovery", `${BARE_URL}#hush`],
-  ["discovery", `${BARE_URL}%23hush`],
-  ["discovery", "https://service/damaged#hush"],
+  ["discovery", "quorate://hush@service"],
+  ["discovery", "quorate+http://hush@service"],
+  ["discovery", `https://${"5e".repeat(30)}hush@service`],
   ["discovery-fallback", "wait"],
   ["secret-file", "hush"],
   ["join-only", "true"],

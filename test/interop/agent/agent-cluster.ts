@@ -16,7 +16,11 @@ export interface Protection {
   readonly hasUsers?: boolean;
 }
 
-type Start = Partial<MemberOptions> & { readonly name: string; readonly kind?: EtcdBinaries };
+type Start = Partial<MemberOptions> & {
+  readonly name: string;
+  readonly kind?: EtcdBinaries;
+  readonly replaceAfter?: string;
+};
 
 export class AgentCluster implements Operator {
   readonly service: Quorate;
@@ -66,8 +70,8 @@ export class AgentCluster implements Operator {
   }
 
   /** Pass an earlier member to start it again with its ports and its disk. */
-  start({ kind = this.#etcd, flags = [], env, ...options }: Start): Promise<Member> {
-    return startMember(this.#lab, underJoin(kind, this.joinUrl, "5m"), {
+  start({ kind = this.#etcd, replaceAfter = "5m", flags = [], env, ...options }: Start): Promise<Member> {
+    return startMember(this.#lab, underJoin(kind, this.joinUrl, replaceAfter), {
       ...options,
       scheme: this.#authorities.length > 0 ? "https" : "http",
       flags: [...this.#memberFlags, ...flags],

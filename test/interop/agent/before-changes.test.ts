@@ -25,7 +25,10 @@ test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", a
   const urls = `--listen-peer-urls=${peer} --initial-advertise-peer-urls=${peer} --listen-client-urls=${client} --advertise-client-urls=${client}`;
   const trial = (flag: string, environment = {}): Promise<void> => {
     const argv = [etcd, `--data-dir=${dataDir}`, ...urls.split(" "), flag];
-    return tryEtcd(new EtcdCommand({ argv, environment }, "http://service/token"), context.signal);
+    return tryEtcd(
+      new EtcdCommand({ argv, environment }, { discovery: "http://service/token" }),
+      context.signal,
+    );
   };
   await trial("--name=a");
   await expect(trial("--quota-backend-byts=1")).rejects.toThrow("not defined: -quota-backend-byts");

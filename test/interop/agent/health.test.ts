@@ -1,5 +1,7 @@
 /** Real members report their health, and check at their start that a newcomer could replace one of them. */
+
 import { expect, test } from "vitest";
+import { toPageUrl } from "#client/signed/join-url.ts";
 import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -14,7 +16,7 @@ function statusOnce(
   holds: (status: TokenStatus) => boolean | undefined,
 ): Promise<TokenStatus> {
   return eventually(what, async () => {
-    const status = (await (await fetch(joinUrl.replace(/#.*/, "?status"))).json()) as TokenStatus;
+    const status = (await (await fetch(`${toPageUrl(joinUrl)}?status`)).json()) as TokenStatus;
     return holds(status) ? status : undefined;
   });
 }

@@ -1,7 +1,9 @@
 /** Real etcd and `quorate node` under `quorate join`, against a discovery service that lies. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { formatJoinUrl, requireJoinUrl } from "#client/signed/join-url.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { allReady, etcdctl, memberNames, startMember } from "#test/support/lab/etcd.ts";
@@ -35,7 +37,8 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   const hostile = await HostileServer.start(service.url);
   lab.onClose(() => hostile.close());
   const joinUrl = await service.newSignedToken();
-  const via = (name: string): string => joinUrl.replace(service.url, `${hostile.url}/${name}`);
+  const { key } = requireJoinUrl(joinUrl);
+  const via = (name: string): string => formatJoinUrl(`${hostile.url}/${name}`, key);
 
   // The founders advertise host names, and the service fails their first reports.
   hostile.lie = (posted) => (posted?.purpose === "report" ? "cutOff" : undefined);
@@ -68,12 +71,12 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   expect(await memberNames(lab, etcd, a)).toEqual(["a", "b", "c"]);
 
   hostile.lie = () => undefined;
-  const respelled = joinUrl.replace("127.0.0.1", "localhost").replace("#", "/#");
+  const respelled = `${joinUrl.replace("127.0.0.1", "localhost")}/`;
   const d = await startMember(lab, underJoin(etcd, respelled), { name: "d", flags: [] });
   expect(await reported(joinUrl, "a", "b", "d")).toMatchObject({ clusterId });
   expect(await etcdctl(lab, etcd, [d.clientUrl], "3", "get", "--print-value-only", "key")).toBe("before");
 
   expect(hostile.trapped).toBe(0);
   const printed = [...outputs, ...[a, b, c, d].map(({ program }) => program.output)].join("\n");
-  expect(printed + hostile.requests.join("\n")).not.toContain(new URL(joinUrl).hash.slice(1));
+  expect(printed + hostile.requests.join("\n")).not.toContain(key.reveal());
 });

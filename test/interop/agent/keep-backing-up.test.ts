@@ -1,4 +1,5 @@
 /** The scheduled backups of a real etcd, without the rest of the agent. */
+
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -8,6 +9,7 @@ import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settin
 import { credentialsIn } from "#agent/member/cluster-access.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { clockUntil } from "#agent/support/clock-until.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { KEY, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
@@ -28,7 +30,7 @@ test("a member with users shows a failed backup until the next one is stored, wi
     member: toMemberSettings(config),
     credentials: credentialsIn({ ETCDCTL_USER: "root:secret", ETCDCTL_INSECURE_TRANSPORT: "true" }),
     backup: { to: backupTo, intervalMs: 100, keep: 1 },
-    token: { url: `http://localhost/${KEY.token}`, secret: KEY.reveal(), secretFile: "" },
+    token: { joinUrl: formatJoinUrl("http://localhost", KEY), secretFile: "" },
     nameServers: config.nameServers,
   } as AgentSettings;
 

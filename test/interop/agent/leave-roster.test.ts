@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { credentialsIn, operatorAccess } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
-import { member, report } from "#test/discovery/support/signed-messages.ts";
+import { member } from "#test/discovery/support/signed-messages.ts";
 import { ETCDS, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -39,7 +39,7 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
 
     const reported = members.map((each) => member(0, { ...each, id: formatId(each.id) }));
     const cluster = new LeaderCluster(
-      { ...report(0, 1, { clusterId: formatId(clusterId), members: reported }), token: "" },
+      { clusterId: formatId(clusterId), members: reported },
       operatorAccess(credentialsIn({})),
     );
     lab.onClose(() => cluster.close());

@@ -22,11 +22,11 @@ test("a member updates its own peer URL, refuses to run twice, and after its rem
   await Promise.all([allReady([a, old]), reported(joinUrl, "a", "b")]);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, plain, [a.clientUrl], "3", ...args);
   /** @returns the last line of a start that must fail. */
-  const rejection = async (dataDir: string): Promise<string | undefined> => {
+  const rejection = async (dataDir: string, code = 1): Promise<string | undefined> => {
     // This program cannot disturb the cluster.
     const harmless = underJoin({ ...plain, etcd: "true" }, joinUrl);
     const { program } = await startMember(lab, harmless, { name: "b", flags, dataDir });
-    expect(await program.ends()).toMatchObject({ code: 1 });
+    expect(await program.ends()).toMatchObject({ code });
     return program.output.trim().split("\n").at(-1);
   };
 
@@ -44,7 +44,7 @@ test("a member updates its own peer URL, refuses to run twice, and after its rem
   await ctl("member", "remove", /(\w+), started, b,/.exec(list)?.[1] ?? "");
   await allHealthy([a]);
   await b.program.stop("SIGKILL");
-  expect(await rejection(b.dataDir)).toMatch(/was removed from the cluster; .* set --rejoin$/);
+  expect(await rejection(b.dataDir, 4)).toMatch(/was removed from the cluster; .* set --rejoin$/);
   const env = { QUORATE_REJOIN: "true" };
   const again = await startMember(lab, etcd, { name: "b", flags, dataDir: b.dataDir, env });
   expect((await again.program.says(/data aside|starting etcd with its data/))[0]).toBe("data aside");

@@ -1,6 +1,8 @@
 /** Starts machines with a join URL, with real etcd or `quorate node` under `quorate join`. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -31,7 +33,7 @@ export function underJoin(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1
     "--",
     ...toMemberCommand(etcd),
   ];
-  return { ...etcd, etcd: QUORATE, command, hasAgent: joinUrl.includes("#") };
+  return { ...etcd, etcd: QUORATE, command, hasAgent: isJoinUrl(joinUrl) };
 }
 
 export function asNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
@@ -41,7 +43,7 @@ export function asNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
 /** Waits until the token's report lists exactly these members, started and voting. */
 export function reported(joinUrl: string, ...names: string[]): Promise<Report> {
   return eventually(`the token lists ${names.join(", ")}`, async () => {
-    const state = (await (await fetch(joinUrl.replace(/#.*/, "?signed"))).json()) as SignedState;
+    const state = (await (await fetch(`${toPageUrl(joinUrl)}?signed`)).json()) as SignedState;
     const report = state.report && read<"report">(state.report);
     const listed = report?.members.map((it) => (it.isLearner || it.clientUrls.length === 0 ? "" : it.name));
     return listed?.toSorted().join() === names.toSorted().join() ? report : undefined;

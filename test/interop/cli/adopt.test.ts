@@ -40,7 +40,7 @@ const KEY = "k".repeat(32);
 /** @returns the join URL, which must be all that goes to standard output. */
 async function adopt(lab: Lab, flags: readonly string[], env = {}): Promise<string> {
   const joinUrl = await lab.ok("sh", ["-c", '"$@" 2> adopt.log', "sh", QUORATE, "adopt", ...flags], { env });
-  expect(joinUrl).toMatch(/^https?:\S+\/[0-9a-f]{48}#[0-9a-f]{64}$/);
+  expect(joinUrl).toMatch(/^quorate(?:\+http)?:\/\/[0-9a-f]{64}@\S+$/);
   return joinUrl;
 }
 
@@ -153,10 +153,10 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
     (await serial()) > before.serial && secondary.notifications > before.notifications ? true : undefined,
   );
   await first.logs("cannot read the members");
-  const [bare = "", secret = ""] = url.split("#");
-  expect(
-    await lab.ok(QUORATE, ["token", "resize", bare, "3"], { env: { QUORATE_SECRET: secret } }),
-  ).toContain("start 2 more");
+  const bare = readJoinUrl(url).url;
+  expect(await lab.ok(QUORATE, ["token", "resize", "3"], { env: { QUORATE_JOIN_URL: url } })).toContain(
+    "start 2 more",
+  );
   expect(await lookUp("_etcd-client._tcp.example.test", "SRV")).toBe(
     `0 0 ${member.clientPort} new.example.test.`,
   );

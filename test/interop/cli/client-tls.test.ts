@@ -66,7 +66,7 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--listen-client-urls=${served}`,
       `--advertise-client-urls=${served}`,
     ];
-    const discovery = `--discovery=${/^https\S+$/m.exec(created.output)?.[0]}`;
+    const discovery = `--discovery=${/^(?:https|quorate):\/\/\S+$/m.exec(created.output)?.[0]}`;
     const command =
       kind === "signed"
         ? ["join", discovery, ...files, `--agent-port=${await freePort()}`, "--", "quorate", "node"]

@@ -68,7 +68,7 @@ test("the command in the help does not start etcd if quorate discover fails", as
   const failed = await run(await service.newSignedToken());
   expect(failed).toMatchObject({
     code: 1,
-    output: expect.stringMatching(/^quorate: [^#\n]*quorate join[^#\n]*\n$/),
+    output: expect.stringMatching(/^quorate: [^@\n]*quorate join[^@\n]*\n$/),
   });
 });
 

@@ -1,13 +1,17 @@
 /** `quorate join` with real etcd and `quorate node` under one join URL, and the places that its secret must not reach. */
+
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { allReady, type Member, memberNames, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { freePort } from "#test/support/ports.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { reported } from "../agent/under-join.ts";
 
 function readOrEmpty(path: string): string {
   try {
@@ -18,7 +22,7 @@ function readOrEmpty(path: string): string {
 }
 
 /** Reads a file in /proc about the agent's child. */
-function readMemberFile({ program }: Member, name: string): string {
+function readMemberFile({ program }: Pick<Member, "program">, name: string): string {
   return readFileSync(`/proc/${program.children[0]}/${name}`, "latin1");
 }
 
@@ -29,7 +33,9 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const [lab, etcd] = openLab(context, etcd35);
   const service = await Quorate.start(lab);
   const joinUrl = await service.newSignedToken(3);
-  const [url = "", secret = ""] = joinUrl.split("#");
+  const { url, key } = requireJoinUrl(joinUrl);
+  const previous = new TokenKey();
+  const secrets = new RegExp(`${key.reveal()}|${previous.reveal()}`);
   const [secretFile, configFile] = [join(lab.dir, "secret"), join(lab.dir, "etcd.yaml")];
   const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command, hasAgent: true });
   const listed = (names: string): Promise<true> =>
@@ -47,25 +53,25 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   writeFileSync(configFile, `name: a\ndiscovery: ${joinUrl}\n${urls}`);
   writeFileSync(secretFile, `${joinUrl}\n`);
   const agentPort = `--agent-port=${await freePort()}`;
-  const startA = () =>
-    lab.start("a", QUORATE, ["join", agentPort, "--", etcd.etcd, `--config-file=${configFile}`]);
+  const startA = (env = {}) =>
+    lab.start("a", QUORATE, ["join", agentPort, "--", etcd.etcd, `--config-file=${configFile}`], { env });
   const a = startA();
   const b = await startMember(lab, as("join", "--", "quorate", "node"), {
     name: "b",
     flags,
     env: { ETCD_DISCOVERY: joinUrl },
   });
-  const c = await startMember(lab, as("join", "--discovery", url, "--", etcd.etcd), {
+  const c = await startMember(lab, as("join", "--", etcd.etcd), {
     name: "c",
     flags,
-    env: { QUORATE_SECRET: secret, JOIN_URL: joinUrl },
+    env: { QUORATE_JOIN_URL: joinUrl, JOIN_URL: joinUrl },
   });
   await Promise.all([a.says(READY), allReady([b, c]), listed("a,b,c")]);
   const environments = [readMemberFile(b, "environ"), readMemberFile(c, "environ")];
 
   // The replacement spells the URL differently, which must not matter.
   await c.program.stop("SIGKILL");
-  const respelt = `${url.replace("127.0.0.1", "localhost")}/#${secret}`;
+  const respelt = `${joinUrl.replace("127.0.0.1", "localhost")}/`;
   const login = ["--user", `root:${PASSWORD}`, "--insecure-transport"];
   const d = await startMember(
     lab,
@@ -80,7 +86,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
     as("join", `--secret-file=${secretFile}`, "--", "quorate", "node", "--proxy=on"),
     {
       name: "proxy",
-      flags: [`--discovery=${url}`, "--log-format=pretty"],
+      flags: ["--log-format=pretty"],
     },
   );
   await Promise.all([listed("a,b,d"), proxy.program.says(/ready to proxy|proxy.*ready/i)]);
@@ -97,9 +103,9 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
 
   // A member with data needs no service.
   await Promise.all([service.program.stop(), a.stop("SIGKILL")]);
-  const restarted = startA();
+  const restarted = startA({ QUORATE_PREVIOUS_JOIN_URL: formatJoinUrl(service.url, previous) });
   await restarted.says(READY);
-  environments.push(readMemberFile(d, "environ"));
+  environments.push(readMemberFile(d, "environ"), readMemberFile({ program: restarted }, "environ"));
   const running = commandLines();
   for (const file of [secretFile, configFile]) rmSync(file);
   const files = readdirSync(lab.dir, { recursive: true, encoding: "utf8" }).map((file) =>
@@ -111,21 +117,58 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   );
   const leaks = (texts: readonly string[]): string[] =>
     texts.flatMap((text) =>
-      text.includes(secret) ? text.split("\n").filter((line) => line.includes(secret)) : [],
+      secrets.test(text) ? text.split("\n").filter((line) => secrets.test(line)) : [],
     );
   expect(leaks([...logs, ...pages, ...environments, ...running])).toEqual([]);
-  expect(files.filter((file) => readOrEmpty(file).includes(secret))).toEqual([]);
+  expect(files.filter((file) => secrets.test(readOrEmpty(file)))).toEqual([]);
   expect(running.filter((line) => line.includes(PASSWORD))).toEqual([]);
 });
 
 test("join reports with a secret from a pipe, which it can read only once", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const [url = "", secret = ""] = (await (await Quorate.start(lab)).newSignedToken(1)).split("#");
-  const script = `exec "$0" join --discovery ${url} --secret-file <(echo ${secret}) "$@"`;
+  const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
+  const url = toPageUrl(joinUrl);
+  const script = `exec "$0" join --secret-file <(echo ${joinUrl}) "$@"`;
   const piped = { ...etcd, etcd: "bash", command: ["-c", script, QUORATE, "--", etcd.etcd], hasAgent: true };
   await startMember(lab, piped, { name: "a", flags: [] });
   const state = async (): Promise<string> => (await fetch(`${url}?signed`)).text();
   expect(
     await eventually("a report", async () => /clusterId/.exec(await state()) ?? undefined),
   ).toBeDefined();
+});
+
+test("a member with data starts without a usable join URL, keeps its token, and takes up a corrected file", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
+  const { token } = requireJoinUrl(joinUrl).key;
+  const dataDir = join(lab.dir, "data");
+  const file = join(lab.dir, "join-url");
+  const wrapped = { ...etcd, etcd: QUORATE, command: ["join", "--", etcd.etcd], hasAgent: true };
+  const readAgentFile = (name: string): string => readOrEmpty(join(dataDir, "agent", name));
+  let member = await startMember(lab, wrapped, {
+    name: "a",
+    dataDir,
+    flags: [],
+    env: { QUORATE_JOIN_URL: joinUrl },
+  });
+  const { clusterId } = await reported(joinUrl, "a");
+  await expect.poll(() => readAgentFile("state.json")).toContain(clusterId);
+  await expect.poll(() => readAgentFile("quorate-report.json")).toContain(clusterId);
+
+  for (const [env, problem] of [
+    [{ QUORATE_JOIN_URL: joinUrl.replace("@", "0@") }, /its secret has 65 digits/],
+    [{ QUORATE_SECRET_FILE: file }, /cannot read --secret-file/],
+  ] as const) {
+    await member.program.stop();
+    member = await startMember(lab, wrapped, { ...member, dataDir, flags: [], env });
+    await Promise.all([member.program.says(READY), member.program.says(problem)]);
+    for (const name of ["state.json", "port.json", "quorate-report.json"])
+      expect(readAgentFile(name)).toContain(token);
+    expect(readAgentFile("state.json")).toContain(clusterId);
+  }
+
+  writeFileSync(file, formatJoinUrl("http://127.0.0.1:1", new TokenKey()));
+  await member.program.says(/is not the one that this member last used/);
+  writeFileSync(file, joinUrl);
+  await member.program.says(/the agent's port is open/);
 });

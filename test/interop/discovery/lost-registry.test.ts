@@ -24,7 +24,7 @@ test("tokens and DNS names come back with the next reports after a registry loss
       names.map((name) => startMember(lab, kind(etcd, url), { name, flags: [] })),
     );
     const { clusterId } = await reported(url, ...names);
-    return { url, members, clusterId, domain: await service.domain(url.replace(/#.*/, "")) };
+    return { url, members, clusterId, domain: await service.domain(url) };
   };
   // A quiet cluster reads its token only every 20 seconds, so one store is enough for that wait.
   const [busy, ...quiet] = await Promise.all([

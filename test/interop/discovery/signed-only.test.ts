@@ -1,6 +1,7 @@
 /** A signed token keeps unmodified etcd out. */
 
 import { expect, test } from "vitest";
+import { toPageUrl } from "#client/signed/join-url.ts";
 import { ETCDS, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -16,12 +17,15 @@ test.concurrent.for(ETCDS)(
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
     const joinUrl = await service.newSignedToken(1);
-    const url = joinUrl.replace(/#.*/s, "");
-    for (const [at, discovery] of [joinUrl, url, `${service.url}/${new TokenKey().token}`].entries()) {
+    const url = toPageUrl(joinUrl);
+    for (const [at, discovery] of [url, `${service.url}/${new TokenKey().token}`].entries()) {
       const { program } = await startMember(lab, etcd, { name: `m${at}`, flags: ["--discovery", discovery] });
       expect(await program.ends()).toMatchObject({ code: 1 });
       expect(program.output).toMatch(/this is a signed token.*quorate join/);
     }
+    // etcd does not know the scheme, so it cannot send the secret to the service.
+    const { program } = await startMember(lab, etcd, { name: "whole", flags: ["--discovery", joinUrl] });
+    await program.says(/unsupported protocol scheme/);
     expect(await service.status(url)).toMatchObject({ members: [] });
   },
 );

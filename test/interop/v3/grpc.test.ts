@@ -2,7 +2,6 @@
  * Tests the gRPC transport with independent clients: grpcio, curl, nghttp, h2load, and @grpc/grpc-js over TLS. The
  * etcdctl tests cover grpc-go.
  */
-import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
@@ -11,7 +10,7 @@ import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { both, type Found, findGrpcio, findProgram } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { RECEIVE_BYTES_MAX, serve } from "#test/wire/grpc/support/serving.ts";
 import { type Methods, unary } from "#wire/grpc/service.ts";
@@ -31,13 +30,6 @@ const LIMITS: ListenerLimits = {
   writeMs: 0,
 };
 
-/** Only Debian's own Python sees Debian's packages. */
-const PYTHON = "/usr/bin/python3";
-const grpcio: Found<string> =
-  spawnSync(PYTHON, ["-c", "import grpc"]).status === 0
-    ? { type: "found", value: PYTHON }
-    : { type: "missing", reason: "grpcio is not here: apt-get install python3-grpcio" };
-
 /** Responds with the request as an HTTP/1.1 listener sees it. */
 function describe(incoming: IncomingMessage, outgoing: ServerResponse): void {
   let bytes = 0;
@@ -51,7 +43,7 @@ function describe(incoming: IncomingMessage, outgoing: ServerResponse): void {
 }
 
 test("grpcio calls, streams, waits, cancels and compresses", async (context) => {
-  const [lab, python] = openLab(context, grpcio);
+  const [lab, python] = openLab(context, findGrpcio());
   const { address } = await serve();
   const script = join(import.meta.dirname, "../../support/lab/grpc-client.py");
   expect((await lab.ok(python, [script, address])).split("\n")).toEqual([

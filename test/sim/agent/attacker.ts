@@ -128,6 +128,10 @@ export class Attacker implements AgentApi {
     return this.status();
   }
 
+  callBack(): ReturnType<AgentApi["callBack"]> {
+    return Promise.resolve({ peerFailure: "anything (he says)" });
+  }
+
   freeze(attempt: Attempt): Promise<void> {
     this.#attempts = [{ ...attempt, isOwn: false }];
     return Promise.resolve();

@@ -28,6 +28,7 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
       replaceAfterMs: settings.replaceAfterMs,
       takesBackups: host.backups !== undefined,
     },
+    protection: host.protection,
     instance: world.createId(),
     version: "0",
     logger: createLogger(host, process),

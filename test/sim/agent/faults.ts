@@ -99,6 +99,19 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   spare({ world }) {
     if (world.hosts.length < HOSTS_MAX) world.addHost().powerOn().flags.joinOnly = world.random.chance(200);
   },
+  weakSpare({ world, later }) {
+    if (world.hosts.length >= HOSTS_MAX) return;
+    const host = world.addHost();
+    const { protection } = host;
+    host.protection = { ...protection, client: "tls" };
+    host.flags.joinOnly = true;
+    host.powerOn();
+    later(() => {
+      host.protection = protection;
+      host.powerOff().powerOn();
+    });
+  },
+  proxied: suffer("proxied"),
   leave: ({ world, host }) => new Operator(world, "carol").leave(host.name),
   resize: ({ world }) => new Operator(world, "carol").resize(world.random.between(1, 5)),
   serviceDown({ world: { service }, later }) {

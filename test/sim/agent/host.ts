@@ -1,9 +1,11 @@
 /** One machine with its service manager, which starts the agent again whenever it ends. Scripts and faults use the same methods. */
+
 import type { AgentApi } from "#agent/ports/agent-api.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { isExpected } from "#lib/errors.ts";
+import type { Protection } from "#wire/signed/protection.ts";
 import type { Backup } from "./backups.ts";
 import { createSupervisor } from "./create-supervisor.ts";
 import type { Cluster, Data } from "./etcd/cluster.ts";
@@ -25,6 +27,7 @@ export type Condition =
   | "buildFails"
   | "backupsHidden"
   | "bucketReadOnly"
+  | "proxied"
   | "noReporter";
 
 export class Host implements Place {
@@ -33,6 +36,10 @@ export class Host implements Place {
   readonly agentPort: number;
   readonly flags: { joinOnly: boolean; rejoin: boolean; isSpare: boolean };
   readonly conditions = new Set<Condition>();
+  /** The agent reads it at its start. The scheme of `url` plays no part. */
+  protection: Protection = { peer: "derived", client: "derived" };
+  /** The agent that answers at the peer port in the place of a member. */
+  portHolder: Process | undefined;
   address = "";
   url = "";
   agentAddress = "";
@@ -162,6 +169,7 @@ export class Host implements Place {
       if (!isExpected(error)) return world.fail(error);
       this.note(`exits: ${error.message}`);
       this.rejection = error.code;
+      if (error.code === "less_protection") world.states.add("weaker machine rejected");
       if (error.code === "id_taken") world.states.add("copy rejected");
     }
   }

@@ -19,6 +19,7 @@ export type Firewall = (from: Place, to: Place, port: Port) => boolean;
 const DIAL_TIMEOUT_MS = 1000;
 const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
 const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
+const OTHER_PROGRAM: ConnectionFailure = { type: "stranger", text: "another program answers" };
 const REJECTED: ConnectionFailure = { type: "certificate", text: "certificate has expired" };
 
 export class Network {
@@ -63,13 +64,14 @@ export class Network {
         status: () => this.#call(process, address, signal, (api) => api.status()),
         inspect: (query) => this.#call(process, address, signal, (api) => api.inspect(query)),
         greet: (greeting) => this.#call(process, address, signal, (api) => api.greet(greeting)),
+        callBack: (caller) => this.#call(process, address, signal, (api) => api.callBack(caller)),
         freeze: (attempt) => this.#call(process, address, signal, (api) => api.freeze(attempt)),
         recover: (order) => this.#call(process, address, signal, (api) => api.recover(order)),
       }),
       probePeer: async (url) => {
         await this.#dial(process, [url]);
         const member = this.findListener(process.place, url);
-        if (member === undefined) return TIMED_OUT;
+        if (member === undefined) return this.#isHeld(process.place, url) ? OTHER_PROGRAM : TIMED_OUT;
         return member.isActive
           ? { type: "member", clusterId: member.data.cluster.id }
           : { type: "listening" };
@@ -96,9 +98,20 @@ export class Network {
         await this.#dial(process, peerUrls);
         return this.findMember(process.place, peerUrls[0])?.id === formatId(id);
       },
+      observeProtection: async ({ peerUrls }) => {
+        await this.#dial(process, peerUrls);
+        const protection = this.findMember(process.place, peerUrls[0])?.host.protection;
+        return protection === undefined ? {} : { peer: protection.peer, client: protection.client };
+      },
       openCluster: (location) =>
         attacker.openCluster(process, location, signal) ?? new ClusterClient(process, location, signal),
     };
+  }
+
+  #isHeld(from: Place, url: string): boolean {
+    return this.#world.hosts.some(
+      (host) => host.url === url && host.portHolder?.isAlive && this.hasRoute(from, host, "member"),
+    );
   }
 
   #dial({ place, sleep }: Process, urls: readonly string[]): Promise<void> {

@@ -102,15 +102,25 @@ export function story(
   tell: (script: Script, first: Cluster) => Promise<void>,
   settings: Partial<Settings> = {},
 ): () => Promise<void> {
+  return foundingStory(async (script) => {
+    const first = await script.becomeHealthy();
+    script.m1.member?.campaign(true);
+    await script.wait(5);
+    await tell(script, first);
+  }, settings);
+}
+
+/** Like `story`, but it begins before any founder's agent has started. */
+export function foundingStory(
+  tell: (script: Script) => Promise<void>,
+  settings: Partial<Settings> = { foundingWindowMs: 600_000 },
+): () => Promise<void> {
   return async () => {
     const world = new World(new Random(1), { ...DEFAULTS, ...settings }, 30);
     const script = new Script(world);
     try {
       await world.run(async () => {
-        const first = await script.becomeHealthy();
-        script.m1.member?.campaign(true);
-        await script.wait(5);
-        await tell(script, first);
+        await tell(script);
         await script.becomeHealthy();
       });
     } catch (error) {

@@ -1,15 +1,18 @@
 /** `quorate backup --from`, and the flags for backups. */
+
 import { existsSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { quorate } from "#test/cli/support/command.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
-const joinUrlOf = (key: TokenKey): string => `http://127.0.0.1:1/${key.token}#${key.reveal()}`;
+const joinUrlOf = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
 
 test("quorate backup lists a cluster's backups, skips a damaged one, and fetches one by its time", async () => {
   const [folder, key] = [temporaryFolder(), new TokenKey()];
@@ -65,4 +68,21 @@ test("a node with --backup-to says to run under the agent", async () => {
   const { code, stderr } = await quorate(["node", "--backup-to", "backups"]);
   expect(stderr).toContain("--backup-to is a setting of `quorate join`");
   expect(code).toBe(1);
+});
+
+test("a join URL in the environment, even a damaged one, does not hide the registry's backups", async () => {
+  const secret = "ab".repeat(32);
+  const cases = [
+    { format: PLAIN_FORMAT, env: { QUORATE_JOIN_URL: "quorate://damaged" } },
+    {
+      format: encryptedFormat(new TokenKey(secret), "discovery"),
+      env: { QUORATE_JOIN_URL: joinUrlOf(new TokenKey()), QUORATE_SECRET: secret },
+    },
+  ];
+  for (const { format, env } of cases) {
+    const folder = temporaryFolder();
+    const store = new BackupStore(await openDestination(folder), format);
+    await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
+    expect((await quorate(["backup", "--from", folder], { env })).stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
+  }
 });

@@ -117,3 +117,11 @@ export function both<A, B>(a: Found<A>, b: Found<B>): Found<readonly [A, B]> {
   if (b.type === "missing") return b;
   return { type: "found", value: [a.value, b.value] };
 }
+
+/** Returns a Python that has grpcio. Only Debian's own Python sees Debian's packages. */
+export function findGrpcio(): Found<string> {
+  const python = "/usr/bin/python3";
+  return spawnSync(python, ["-c", "import grpc"]).status === 0
+    ? { type: "found", value: python }
+    : { type: "missing", reason: "grpcio is not here: apt-get install python3-grpcio" };
+}

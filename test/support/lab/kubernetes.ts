@@ -33,6 +33,7 @@ export async function startKubernetes(
   programs: Kubernetes,
   place: Place,
   store: readonly string[],
+  storeFlags: readonly string[] = [],
 ): Promise<(...args: readonly string[]) => Promise<string>> {
   const file = (name: string): string => join(lab.dir, name);
   await lab.ok("openssl", [
@@ -62,6 +63,7 @@ export async function startKubernetes(
   ];
   const flags = [
     `--etcd-servers=${store.join(",")}`,
+    ...storeFlags,
     `--token-auth-file=${file("tokens.csv")}`,
     `--cert-dir=${file("apiserver")}`,
     "--bind-address=127.0.0.1",

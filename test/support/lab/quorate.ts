@@ -1,5 +1,6 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
+import { toPageUrl } from "#client/signed/join-url.ts";
 import { freePort } from "../ports.ts";
 import { byStore, storeFlags } from "../test-store.ts";
 import { ETCDS, QUORATE } from "./binaries.ts";
@@ -88,7 +89,7 @@ export class Quorate {
     const trust = tls === undefined ? [] : ["--cacert", tls.ca];
     const args = ["new", "--signed", `--size=${size}`, `--server=${this.url}`, ...trust];
     // Notes on standard error surround the URL.
-    return /^http\S+$/m.exec(await this.#lab.ok(QUORATE, args, { place }))?.[0] ?? "";
+    return /^quorate(?:\+http)?:\/\/\S+$/m.exec(await this.#lab.ok(QUORATE, args, { place }))?.[0] ?? "";
   }
 
   /** Prepares a token of the caller's choice, as etcd guides do with another etcd. @returns the discovery URL. */
@@ -106,11 +107,13 @@ export class Quorate {
 
   /** `GET /TOKEN?domain`. */
   async domain(discoveryUrl: string): Promise<string> {
-    return this.curl("--fail-with-body", `${discoveryUrl}?domain`);
+    return this.curl("--fail-with-body", `${toPageUrl(discoveryUrl)}?domain`);
   }
 
   async status(discoveryUrl: string): Promise<Status> {
-    return JSON.parse(await this.curl("-H", "Accept: application/vnd.quorate+json", discoveryUrl)) as Status;
+    return JSON.parse(
+      await this.curl("-H", "Accept: application/vnd.quorate+json", toPageUrl(discoveryUrl)),
+    ) as Status;
   }
 
   /** Waits until the machines with these peer URLs have announced themselves, so that an operator's command finds them. */
@@ -134,7 +137,7 @@ export class Quorate {
 }
 
 export function withoutSecret(joinUrl: string): string {
-  return joinUrl.replace(/#.*/, "");
+  return toPageUrl(joinUrl);
 }
 
 /** `PUT …/_config/size` on anything that keeps v2 keys. @returns the discovery URL. */

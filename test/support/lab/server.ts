@@ -8,6 +8,7 @@ import { basename, join } from "node:path";
 import { type Found, findProgram } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
+import type { Machine } from "./machine.ts";
 
 const DEBIAN = join(import.meta.dirname, "../../../.cache/debian");
 const ENVIRONMENT = [
@@ -16,6 +17,10 @@ const ENVIRONMENT = [
   "HOME=/root",
 ];
 
+/** The exit code with which systemd-nspawn asks to be started again. */
+const EXIT_REBOOT = 133;
+const BOOTED = /Reached target .*Multi-User System/;
+
 /** systemd-nspawn gets its own /run and cgroup tree, so that it needs no systemd outside. Docker needs the system calls. */
 const BOOT = `set -e
 mount -t tmpfs tmpfs /run
@@ -23,8 +28,9 @@ mkdir /run/upper /run/work /run/server
 mount -t overlay -o "lowerdir=$DEBIAN,upperdir=/run/upper,workdir=/run/work" overlay /run/server
 umount --lazy /sys/fs/cgroup
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-exec systemd-nspawn --boot --directory=/run/server --register=no --keep-unit --private-network --link-journal=no \\
-  --resolv-conf=off --console=read-only --tmpfs=/var/lib/docker --system-call-filter='bpf @keyring' "$@"`;
+until systemd-nspawn --boot --directory=/run/server --register=no --keep-unit --link-journal=no \\
+  --resolv-conf=off --console=read-only --tmpfs=/var/lib/docker --system-call-filter='bpf @keyring' "$@"
+do [ $? = ${EXIT_REBOOT} ]; done`;
 /** Killing `unshare` ends every process of the server. */
 const ISOLATE = `echo $$ > "$CGROUP/cgroup.procs" && exec unshare --cgroup --pid --kill-child --mount-proc "$@"`;
 
@@ -49,18 +55,30 @@ export const equippedServers: Found<string> =
     ? servers
     : { type: "missing", reason: "run scripts/fetch-debian.sh without --minimal" };
 
-/** @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path. */
+export interface Server extends Place {
+  /** End your own programs on the server first: the shutdown suspends their `nsenter`, and then waits for it. */
+  reboot(): Promise<void>;
+  /** Kills all its processes at once, and discards its disk. */
+  destroy(): Promise<void>;
+}
+
+/**
+ * @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path.
+ * @param machine Provides the server's network. Without it, the server has only loopback.
+ */
 export async function bootServer(
   lab: Lab,
   parentCgroup: string,
   mounts: Readonly<Record<string, string>>,
-): Promise<Place> {
-  const CGROUP = join(parentCgroup, basename(lab.dir));
+  machine?: Machine,
+): Promise<Server> {
+  const name = machine?.name ?? "server";
+  const CGROUP = join(parentCgroup, `${basename(lab.dir)}-${name}`);
   mkdirSync(CGROUP);
   lab.onClose(() =>
     eventually("the server is gone", () => lab.ok("find", [CGROUP, "-type", "d", "-delete"])),
   );
-  const binds = Object.entries(mounts).map(([name, folder]) => `--bind-ro=${folder}:/mnt/${name}`);
+  const binds = Object.entries(mounts).map(([target, folder]) => `--bind-ro=${folder}:/mnt/${target}`);
   // systemd stops printing its status once a login prompt has the console.
   const boot = [
     "sh",
@@ -69,11 +87,29 @@ export async function bootServer(
     "boot",
     `--bind=${lab.dir}`,
     ...binds,
+    ...(machine === undefined ? ["--private-network"] : []),
     "systemd.mask=console-getty.service",
   ];
-  const server = lab.start("server", "sh", ["-c", ISOLATE, "isolate", ...boot], { env: { CGROUP, DEBIAN } });
-  await server.says(/Reached target .*Multi-User System/);
-  const [init = ""] = readFileSync(join(CGROUP, "payload/init.scope/cgroup.procs"), "utf8").split("\n");
-  const enter = ["--target", init, "--all", "env", "--ignore-environment", ...ENVIRONMENT];
-  return { wrap: (command, args) => ["nsenter", [...enter, command, ...args]] };
+  const options = { env: { CGROUP, DEBIAN }, place: machine };
+  const program = lab.start(name, "sh", ["-c", ISOLATE, "isolate", ...boot], options);
+  await program.says(BOOTED);
+  const findInit = (): number =>
+    Number.parseInt(readFileSync(join(CGROUP, "payload/init.scope/cgroup.procs"), "utf8"), 10);
+  let init = findInit();
+  return {
+    wrap: (command, args) => [
+      "nsenter",
+      [`--target=${init}`, "--all", "env", "--ignore-environment", ...ENVIRONMENT, command, ...args],
+    ],
+    async reboot() {
+      const mark = program.mark();
+      // systemd takes this signal as Ctrl-Alt-Del.
+      process.kill(init, "SIGINT");
+      await program.says(BOOTED, mark);
+      init = findInit();
+    },
+    async destroy() {
+      await program.stop("SIGKILL");
+    },
+  };
 }

@@ -5,10 +5,12 @@ import { join } from "node:path";
 const ROOT = join(import.meta.dirname, "../../..");
 /** This page needs a terminal, so `up.test.ts` types it. */
 export const TERMINAL_PAGE = "docs/develop/local-cluster.md";
+/** From here on, `up-signed.test.ts` types it. */
+export const SIGNED_HEADING = "## Watch a cluster heal itself";
 const CLUSTER_PAGE = "docs/cluster/start.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** Sessions that need more than a shell name their site. The tests of that site type them. */
-const SITES = ["server", "kubernetes", "workstation"] as const;
+const SITES = ["server", "machines", "kubernetes", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 const WAIT = / +# repeat until ready$/;

@@ -43,6 +43,9 @@ export interface Surprise {
   readonly printed: string;
 }
 
+/** Gets each command whose output has matched. */
+type TypedListener = (command: string, printed: string) => void;
+
 /** @returns the first command whose output differs from the document, if any. */
 export async function typeDocument(context: TestContext, markdown: string): Promise<Surprise | undefined> {
   const [lab, [etcd]] = openLab(context, needed);
@@ -77,13 +80,21 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
 }
 
 /** Like `typeDocument`, in a prepared shell. Each command must also succeed, because `…` would match its error. */
-export function typeStrictly(shell: Shell, markdown: string): Promise<Surprise | undefined> {
+export function typeStrictly(
+  shell: Shell,
+  markdown: string,
+  onTyped?: TypedListener,
+): Promise<Surprise | undefined> {
   // Programs such as apt would read the next commands from standard input.
   const run = (command: string) => shell.run(`{ ${command}\n} < /dev/null 2>&1 || echo ${FAILED} $?`);
-  return typeInto({ run: async (command) => (await run(command)).replaceAll("\r", "") }, markdown);
+  return typeInto({ run: async (command) => (await run(command)).replaceAll("\r", "") }, markdown, onTyped);
 }
 
-async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Surprise | undefined> {
+async function typeInto(
+  shell: Pick<Shell, "run">,
+  markdown: string,
+  onTyped?: TypedListener,
+): Promise<Surprise | undefined> {
   const print = new Print();
   const matches = (output: string, page: string) => !output.includes(FAILED) && print.matches(output, page);
   // Some programs, such as vitest, colour their output even without a terminal.
@@ -100,6 +111,7 @@ async function typeInto(shell: Pick<Shell, "run">, markdown: string): Promise<Su
       // The pauses grow, because most commands start a program.
       printed = await run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
     }
+    onTyped?.(command, printed);
   }
   return undefined;
 }

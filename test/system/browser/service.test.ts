@@ -47,25 +47,18 @@ test("the token page's commands start a cluster, and the page shows each registr
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
 });
 
-test("the page of a join URL follows the reports, and neither sends nor shows the secret", async (context) => {
+test("the page of a signed token follows the reports, and shows the one line", async (context) => {
   const key = new TokenKey();
   const url = `${service.url}/${key.token}`;
   const post = (message: Unsigned) =>
     fetch(`${url}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
   await post(descriptor(Date.now()));
   const page = await visit(context, service.url);
-  const requests: Promise<string>[] = [];
-  page.on("request", (request) => {
-    requests.push(
-      request.allHeaders().then((headers) => JSON.stringify([request.url(), headers, request.postData()])),
-    );
-  });
-  await page.goto(`${url}#${key.reveal()}`);
-  await headline(page, "0 of 3 members registered");
+  await page.goto(url);
+  await headline(page, "Waiting for founders");
   await post(report(Date.now(), 1));
   await headline(page, "The cluster is silent");
-  expect(await page.locator("#start pre:visible").textContent()).toContain('--discovery "');
-  expect((await Promise.all(requests)).join() + (await page.content())).not.toContain(key.reveal());
+  expect(await page.locator("#start pre:visible").textContent()).toMatch(/SECRET@\S+ quorate join$/);
 });
 
 test("a user creates a token and reads its page without JavaScript", async (context) => {

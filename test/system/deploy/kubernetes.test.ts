@@ -7,7 +7,7 @@ import { both, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Finished, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -33,6 +33,7 @@ interface PodContainer {
 
 interface Probe {
   readonly httpGet?: { readonly path: string; readonly port: string };
+  readonly exec?: { readonly command: readonly string[] };
   readonly tcpSocket?: { readonly port: string };
 }
 
@@ -242,11 +243,18 @@ test("a pod that has lost its volume replaces its former member", async (context
   const hosts = MEMBERS.map((address, i) => `${address} etcd-${i}.etcd.default.svc.cluster.local`);
   const place = await openNamespace(lab, { addresses: MEMBERS, nameserver: "127.0.0.1", hosts });
   const service = await Quorate.start(lab, { place });
-  const secret = { ETCD_DISCOVERY: await service.newSignedToken(), ETCD_REPLACE_AFTER: "1s" };
+  const secret = { QUORATE_JOIN_URL: await service.newSignedToken(), ETCD_REPLACE_AFTER: "1s" };
   const start = (i: number): Program => {
     const name = `etcd-${i}`;
     const { args, env } = resolved(member, { "metadata.name": name, "metadata.namespace": "default" });
     return startContainer(lab, place, { name, address: MEMBERS[i] ?? "", args, env: { ...env, ...secret } });
+  };
+  const probeReadiness = (i: number): Promise<Finished> => {
+    const [command = "", ...args] = member.readinessProbe?.exec?.command ?? [];
+    // The pods share one loopback interface here.
+    const ownArgs = args.map((arg) => arg.replace("127.0.0.1", MEMBERS[i] ?? ""));
+    const env = { ...secret, PATH: `${dirname(QUORATE)}:${process.env["PATH"]}` };
+    return lab.run(command, ownArgs, { place, env });
   };
   const first = start(0);
   // Its member cannot run yet, and Kubernetes must not restart the pod for that.
@@ -260,6 +268,11 @@ test("a pod that has lost its volume replaces its former member", async (context
   expect(first.output).not.toContain("rejected a connection to the agent's port");
   await pods[2]?.stop();
   rmSync(join(lab.dir, "etcd-2"), { recursive: true });
-  await start(2).says(/promoted the learner/);
-  await expect.poll(() => service.curl(`http://${MEMBERS[2]}:2379/readyz`), { interval: 500 }).toBe("ok");
+  expect(await probeReadiness(2)).toMatchObject({ code: 1 });
+  const replacement = start(2);
+  await replacement.says(/promoted the learner/);
+  await expect.poll(() => probeReadiness(2), { interval: 500 }).toMatchObject({ code: 0 });
+  // curl may notice the closed connection before it reads the alert, so the reason comes from the member.
+  await expect(service.curl("--insecure", `https://${MEMBERS[2]}:2379/readyz`)).rejects.toThrow("curl: (");
+  await replacement.says(/rejected connection.*certificate/);
 });

@@ -2,13 +2,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { STEADY } from "#test/support/lab/cluster.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { startIsolatedCluster } from "../clients/isolated-cluster.ts";
 import { DEPLOY, deployed, MEMBERS, startMembers } from "./files.ts";
 
 interface Panel {
@@ -96,6 +97,30 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   const asked = [...rules.matchAll(/\b(?:etcd|os|endpoint)_\w+/g)].map(([name]) => name);
   expect(asked.length).toBeGreaterThan(5);
   expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
+});
+
+test("Prometheus scrapes a cluster with a join URL once the comment signs are removed", async (context) => {
+  const [lab, [[prometheus, etcd]]] = openLab(
+    context,
+    both(both(findProgram("prometheus"), etcd35), namespaces),
+  );
+  const { ok, place } = await startIsolatedCluster(lab, etcd, 1);
+  await ok("credentials --dir=etcd --wait=1m");
+  const config = deployed(lab, "prometheus/prometheus.yml", {
+    "15s": "2s",
+    "10.0.1.10": "10.0.1.1",
+    "    # scheme": "    scheme",
+    "    # tls_config": "    tls_config",
+    "    #   ": "      ",
+    "/etc/prometheus": lab.dir,
+  });
+  lab.start("prometheus", prometheus, [`--config.file=${config}`, "--storage.tsdb.path=prometheus"], {
+    place,
+  });
+  const query = ["-sS", `${API}/query?query=etcd_server_has_leader`];
+  await expect
+    .poll(() => lab.ok("curl", query, { place }), { interval: SLOW_POLL_MS })
+    .toContain("10.0.1.1:2379");
 });
 
 test("the alerts fire in their test cases, and match the list in docs/reference/metrics.md", async (context) => {

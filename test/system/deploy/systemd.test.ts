@@ -24,7 +24,7 @@ test("systemd verifies the units, and rates their exposure as low", async (conte
   const root = join(lab.dir, "units");
   cpSync(join(DEPLOY, "systemd"), root, { recursive: true });
   const units = readdirSync(root).filter((file) => /\.(?:service|timer)$/.test(file));
-  expect(units).toHaveLength(4);
+  expect(units).toHaveLength(5);
   for (const unit of units) {
     const file = join(root, unit);
     // systemd checks that the commands exist and are executable.
@@ -135,7 +135,7 @@ test.for([
   },
 );
 
-test.each(["discovery", "node"])("the %s unit has no limit on restarts", (name) => {
+test.each(["discovery", "member", "node"])("the %s unit has no limit on restarts", (name) => {
   const [unitSection] = readFileSync(join(DEPLOY, `systemd/quorate-${name}.service`), "utf8").split(
     "[Service]",
   );

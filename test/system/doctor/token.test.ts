@@ -1,6 +1,7 @@
 /** Doctor compares tokens with real clusters. */
 
 import { expect, test } from "vitest";
+import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import {
@@ -66,8 +67,8 @@ test("doctor reports each difference between a signed token and its cluster, and
   const first = await startLoner(lab, etcd, "a");
   const adopt = (...flags: string[]): Promise<string> =>
     lab.ok(QUORATE, ["adopt", `--endpoints=${first.clientUrl}`, ...flags]);
-  const url = /^http\S+#\S+/m.exec(await adopt(`--server=${server}`))?.[0] ?? "";
-  const [bare = ""] = url.split("#");
+  const url = /^quorate\+http:\S+/m.exec(await adopt(`--server=${server}`))?.[0] ?? "";
+  const bare = toPageUrl(url);
   expect([await examine([url]), await examine([bare])]).toEqual([[], []]);
 
   const flags = ["--strict-reconfig-check=false"];
@@ -102,23 +103,17 @@ test("doctor reports each difference between a signed token and its cluster, and
 test("doctor follows a unit with --secret-file from the founding to the first report, and never prints the secret", async (context) => {
   const [lab, plain] = openLab(context, etcd35);
   const server = `--server=${(await sharedService(lab)).url}`;
-  const url = /^http\S+#\S+/m.exec(await lab.ok(QUORATE, ["new", "--signed", "--size=1", server]))?.[0] ?? "";
-  const [bare = "", secret = ""] = url.split("#");
-  const wrong = secret.replace(/^./, (digit) => (digit === "0" ? "1" : "0"));
-  expect(await findingsOf(lab, [`${bare}#${wrong}`], { env: wrongClock(lab, 3_600_000) })).toEqual({
-    token_secret: `the secret does not belong to ${bare}`,
+  const url =
+    /^quorate\+http:\S+/m.exec(await lab.ok(QUORATE, ["new", "--signed", "--size=1", server]))?.[0] ?? "";
+  const { url: bare, key } = requireJoinUrl(url);
+  const secret = key.reveal();
+  expect(await findingsOf(lab, [url], { env: wrongClock(lab, 3_600_000) })).toEqual({
     token_clock: containing("60 minutes ahead of"),
     token_incomplete: "the cluster is waiting for 1 founder",
   });
 
-  const file = `${folderWith({ secret })}/secret`;
-  const join = [
-    "join",
-    `--discovery=${bare}`,
-    `--secret-file=${file}`,
-    `--agent-port=${await freePort()}`,
-    "--",
-  ];
+  const file = `${folderWith({ secret: url })}/secret`;
+  const join = ["join", `--secret-file=${file}`, `--agent-port=${await freePort()}`, "--"];
   const etcd = { ...plain, etcd: QUORATE, command: [...join, plain.etcd] };
   const member = await startMember(lab, etcd, { name: "a", flags: [] });
   await allReady([member]);
@@ -129,7 +124,7 @@ test("doctor follows a unit with --secret-file from the founding to the first re
   const unit = unitOf(["quorate", ...join, ...commandOf(member)]);
   await eventually("the member has reported", async () => (await examine([url])).length === 0 || undefined);
   expect(await examine(unit)).toEqual([]);
-  for (const target of [[url], unit])
+  for (const target of [[url], [`--discovery=${url}`], [`--secret-file=${file}`], unit])
     expect((await lab.run(QUORATE, ["doctor", ...target])).output).toContain("agents: a answered");
 
   const spare = commandOf({
@@ -144,10 +139,7 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     [["quorate", "node", ...spare.slice(1), `--discovery=${url}`], "token_needs_join"],
     [["quorate", "join", `--discovery=${bare}`, "--", ...spare], "token_secret"],
     [["quorate", "join", `--discovery=${url}x`, "--", ...spare], "token_secret"],
-    [
-      ["quorate", "join", `--discovery=${bare}`, "--secret-file=%d/secret", "--", ...spare],
-      "secret_not_visible",
-    ],
+    [["quorate", "join", "--secret-file=%d/secret", "--", ...spare], "secret_not_visible"],
     [["quorate", "join", url, "--", ...spare], "flags_refused"],
     [[...spare, `--discovery=${url}`], "token_needs_join"],
   ];
@@ -156,5 +148,4 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     expect([words, codesOf(findings)]).toEqual([words, [code]]);
     expect(JSON.stringify(findings)).not.toContain(secret);
   }
-  await expect(examine([url.replace("http://", "")])).rejects.toThrow(/#SECRET/);
 });

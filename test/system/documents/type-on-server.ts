@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { bootServer } from "#test/support/lab/server.ts";
 import { shared } from "#test/support/lab/shared.ts";
@@ -18,7 +18,7 @@ const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound"
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 /** The documents name releases, but the tests install test builds, whose versions end in "-test". */
-function nameTestBuilds(text: string, folders: readonly string[]): string {
+export function nameTestBuilds(text: string, folders: readonly string[]): string {
   const files = folders.flatMap((folder) => readdirSync(folder));
   const versions = files.flatMap((file) => /^quorate_(.+)-test_/.exec(file)?.[1] ?? []);
   return text.replaceAll(/(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g, (each) =>
@@ -26,13 +26,18 @@ function nameTestBuilds(text: string, folders: readonly string[]): string {
   );
 }
 
+/** @returns the folder with the test builds. */
+export async function buildPackages(lab: Lab, format: "all" | "deb"): Promise<string> {
+  const flags = ["--test-build", "--compression=0", "--output=packages", `--only=${format}`];
+  await lab.ok(process.execPath, [join(ROOT, "scripts/package.ts"), ...flags], {
+    patienceMs: LONG_PATIENCE_MS,
+  });
+  return join(lab.dir, "packages");
+}
+
 /** Declares a test for each session. */
 export function typeOnServer(sessions: readonly ShellSession[], servers: Found<string>): void {
-  const packages = shared(async (release) => {
-    const args = [join(ROOT, "scripts/package.ts"), "--test-build", "--compression=0", "--output=packages"];
-    await release.ok(process.execPath, args, { patienceMs: LONG_PATIENCE_MS });
-    return join(release.dir, "packages");
-  });
+  const packages = shared((release) => buildPackages(release, "all"));
 
   for (const { name, text } of sessions) {
     test(`${name}: its commands work on a server`, async (context) => {

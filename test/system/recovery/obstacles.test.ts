@@ -97,7 +97,7 @@ test("a machine that a shrink has removed stays out of the recovered cluster", a
   );
   expectExit(
     { ...(await program.ends()), output: program.output },
-    1,
+    4,
     /has left the cluster on purpose.*empty --data-dir/s,
   );
 

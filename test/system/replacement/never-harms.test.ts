@@ -208,7 +208,7 @@ test("neither a join URL without credentials nor a URL without its secret change
   expect(stranger.program.output).toContain("denies access");
   expect(await fleet.run("token", "resize", withoutSecret(fleet.url), "5")).toMatchObject({
     code: 1,
-    output: containing("secret is missing"),
+    output: containing("in place of the join URL"),
   });
   for (const command of [
     `leave --discovery ${fleet.url} --name ${victim.name}`,

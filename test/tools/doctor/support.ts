@@ -4,12 +4,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { openAgentAccess } from "#cli/support/open-agents.ts";
+import { openAgentAccess } from "#agent/operator/agent-access.ts";
 import { freePort } from "#test/support/ports.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import type { DiagnoseOptions } from "#tools/doctor/diagnose-cluster.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 
 /** Writes files into a temporary folder, and returns the folder. `@DIR@` in a text becomes its path. */
 export function folderWith(files: Readonly<Record<string, string>> = {}): string {
@@ -29,7 +30,9 @@ export async function examine(
   environment: Readonly<Record<string, string>> = {},
 ): Promise<readonly Finding[]> {
   const options: DiagnoseOptions = {
-    tls: { caFile: "", certFile: "", keyFile: "" },
+    tls: NO_TLS,
+    serviceTls: NO_TLS,
+    peerTls: NO_TLS,
     timeoutMs: 60_000,
     openAgents: (key, dataDir) =>
       openAgentAccess(key, { peerCacert: "", peerCert: "", peerKey: "", dataDir }),

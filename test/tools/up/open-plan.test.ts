@@ -4,6 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { getSocketPath } from "#agent/api/local-socket.ts";
 import { freePorts } from "#test/support/ports.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "#tools/up/open-plan.ts";
@@ -114,4 +115,31 @@ test("up ignores links that are named like its temporary directories", () => {
   symlinkSync(loop, loop);
   symlinkSync(path, ClusterFolder.temporary().path);
   expect(ClusterFolder.temporaries()).toEqual([]);
+});
+
+test("a signed cluster keeps its agents' ports, and only a caller that can run it resumes it", async () => {
+  const folder = newFolder();
+  const options = { ...OPTIONS, size: 1, port: await freePorts(PLAN_PORTS) };
+  const plan = await planOf(folder, { ...options, signed: true }, new Set(["signed"]));
+  expect(plan).toMatchObject({ bootstrap: "signed", members: [{ agentPort: options.port + 5 }] });
+  await expect(planOf(folder, options, new Set())).rejects.toThrow("was created by `quorate up --signed`");
+  expect(await planOf(folder, { ...options, signed: false }, new Set())).toEqual(plan);
+  await occupy(options.port + 5);
+  await expect(planOf(folder, { ...options, signed: true }, new Set())).rejects.toThrow(
+    "needed for infra1, is in use",
+  );
+});
+
+test("up --signed rejects the directory of a cluster that is not signed", async () => {
+  const folder = newFolder();
+  await planOf(folder, { ...OPTIONS, port: 0 }, new Set());
+  await expect(planOf(folder, { ...OPTIONS, signed: true }, new Set(["signed"]))).rejects.toThrow(
+    "created with signed=false",
+  );
+});
+
+test("an agent's socket in a temporary directory fits the path limit of macOS", () => {
+  vi.stubEnv("TMPDIR", "/var/folders/zz/zyxvpxvq6csfxvn_n0000000000000/T/");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(getSocketPath(ClusterFolder.temporary().dataOf("infra9")).length).toBeLessThanOrEqual(103);
 });

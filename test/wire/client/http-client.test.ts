@@ -153,7 +153,9 @@ describe("HttpClient explains the failure", () => {
       method: "GET",
       timeoutMs: 5000,
     });
-    expect(await reasonOf(request)).toBe("it does not use TLS on that port; try http://");
+    expect(await reasonOf(request)).toBe(
+      "it does not use TLS on that port; try http://, or quorate+http:// in a join URL",
+    );
   });
 });
 

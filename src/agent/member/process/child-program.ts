@@ -1,4 +1,5 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
+
 import type { ChildProcess } from "node:child_process";
 import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
 import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
@@ -11,6 +12,8 @@ import { openPeerPort } from "../member-status.ts";
 import type { JoinCommand } from "../read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
 import { detectHang } from "./detect-hang.ts";
+import { findProxyVariable } from "./find-proxy-variable.ts";
+import { holdPorts } from "./hold-ports.ts";
 import { recordMember } from "./orphan.ts";
 import { spawnMember } from "./spawn-member.ts";
 import { tryEtcd } from "./try-etcd.ts";
@@ -27,6 +30,14 @@ export class ChildProgram implements MemberProgram {
 
   tryStart(signal: AbortSignal): Promise<void> {
     return tryEtcd(this.#command.etcd, signal);
+  }
+
+  holdPeerPorts<T>(work: () => Promise<T>): Promise<T | undefined> {
+    return holdPorts(this.#command.settings.member.listenPeerUrls, work);
+  }
+
+  findProxyVariable(peerUrl: string): string | undefined {
+    return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
   }
 
   start({ initial, keepsLog }: StartOptions): Promise<MemberProcess> {

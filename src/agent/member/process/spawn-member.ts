@@ -33,7 +33,13 @@ export async function spawnMember({ argv, environment }: Launch, stdio: StdioOpt
  * @throws EnvironmentError program_missing
  */
 export function resolveProgram(name: string): readonly string[] {
-  return name === "quorate" ? QUORATE : [requireProgram(name, "give its full path after --")];
+  if (name === "quorate") return QUORATE;
+  if (name === "etcd" && findProgram(name) === undefined)
+    throw new EnvironmentError("program_missing", 'cannot find an executable "etcd" on the PATH', {
+      advice:
+        "install etcd (`apt install etcd-server` on Debian), or run quorate's own server with `quorate join -- quorate node`",
+    });
+  return [requireProgram(name, "give its full path after --")];
 }
 
 /** Returns the words that make Linux kill a program when its parent dies, or none if that is not possible here. */

@@ -18,11 +18,13 @@ const OUTPUT_CHARACTERS_MAX = 65_536;
 const LINE_CHARACTERS_MAX = 600;
 /** etcd got far enough, but runs in another network, such as a container's. */
 const HAS_ASKED = /cannot fetch cluster info/;
+/** Go's wording. */
+const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
 
 /**
  * Starts etcd in an empty folder, as a new member whose only peer is this process. etcd asks that peer for the members
  * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
- * @throws RefusedError flags, EnvironmentError, or the signal's reason.
+ * @throws RefusedError flags or listen_failed, EnvironmentError, or the signal's reason.
  */
 export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<void> {
   const { name, advertisePeerUrls, dataDir, walDir } = etcd.config;
@@ -56,6 +58,12 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<v
     await closed;
     signal.throwIfAborted();
     if (child.killed || child.exitCode === 0 || HAS_ASKED.test(output)) return;
+    const [, taken] = PORT_IN_USE.exec(output) ?? [];
+    if (taken !== undefined)
+      throw new RefusedError("listen_failed", `${taken} is already in use, so the cluster was not changed`, {
+        advice:
+          "stop the program that `ss -ltnp` shows there, such as another etcd, or choose another --address or other URLs",
+      });
     throw new RefusedError(
       "flags",
       `${argv[0]} does not start with these settings, so the cluster was not changed: ${reasonIn(output)}`,

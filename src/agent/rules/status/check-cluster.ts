@@ -1,17 +1,21 @@
 /** The findings that no single machine's answer shows. Pure. */
+
 import { toProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { findWeakness } from "#wire/signed/judge-protection.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { SIDES } from "#wire/signed/protection.ts";
 import { nameSource } from "../choose-source.ts";
 import { sharesUrl } from "../decide-join.ts";
 import { dropRepeats, listOpenAttempts } from "../known-clusters.ts";
 import { hasLeader } from "../machine-status.ts";
 import { describeSilence, type SilentMember } from "../silent-members.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate, type TokenHints } from "./cluster-view.ts";
-import { createFinding, SEE_LOG, type StatusFinding } from "./status-finding.ts";
+import { BOTH_JOIN_URLS, createFinding, SEE_LOG, type StatusFinding } from "./status-finding.ts";
 
 const CERTIFICATE_ADVICE =
   "renew any peer certificate that has expired; if the members have their own CA, give this command --peer-cacert, --peer-cert and --peer-key, or run it as root on a member with --data-dir";
+const OTHER_SECRET_ADVICE = `check the join URL here and on the machines; while the secret is being replaced, run this command with ${BOTH_JOIN_URLS}`;
 const NOSPACE_ADVICE =
   "run `etcdctl compact REVISION`, `etcdctl defrag --cluster`, and then `etcdctl alarm disarm`";
 const CORRUPT_ADVICE =
@@ -20,7 +24,7 @@ const CORRUPT_ADVICE =
 export function checkCluster(view: ClusterView, hints: TokenHints): readonly StatusFinding[] {
   const found = [
     // Each of these explains the later ones.
-    checkAnswers(view) ??
+    checkAnswers(view, hints) ??
       checkAttempts(view) ??
       checkSplit(view) ??
       checkFormed(view) ??
@@ -28,15 +32,23 @@ export function checkCluster(view: ClusterView, hints: TokenHints): readonly Sta
       checkSize(view),
     ...checkAlarms(view, hints),
     ...view.members.map((member) => checkMember(member, view)),
+    ...findWeakMembers(view),
     checkService(hints),
   ];
   return found.filter((finding) => finding !== undefined);
 }
 
-function checkAnswers({ machines, failures }: ClusterView): StatusFinding | undefined {
+function checkAnswers({ machines, failures }: ClusterView, { error }: TokenHints): StatusFinding | undefined {
   if (machines.length > 0) return undefined;
+  if (failures.size === 0 && error !== undefined)
+    return createFinding(
+      "no-answer",
+      "no machine of this cluster is known, because its token cannot be read",
+      "check the join URL and the discovery service, or give a member's address to --machine",
+    );
   const answers = [...failures].map(([address, { text }]) => `${address}: ${text}`).toSorted();
   const isRejected = [...failures.values()].some(({ type }) => type === "certificate");
+  const hasOtherSecret = [...failures.values()].some(({ isOtherToken }) => isOtherToken);
   return createFinding(
     "no-answer",
     answers.length === 0
@@ -44,7 +56,9 @@ function checkAnswers({ machines, failures }: ClusterView): StatusFinding | unde
       : `no agent has answered (${answers.join("; ")})`,
     isRejected
       ? CERTIFICATE_ADVICE
-      : "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
+      : hasOtherSecret
+        ? OTHER_SECRET_ADVICE
+        : "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
   );
 }
 
@@ -188,17 +202,33 @@ function explainSilence(member: SilentMember, { serving }: ClusterView): StatusF
   const answers = describeSilence(member);
   if (agent?.type === "certificate")
     return createFinding("certificate-rejected", `${label} cannot be asked (${answers})`, CERTIFICATE_ADVICE);
+  if (agent?.isOtherToken && mayRun)
+    return createFinding("other-secret", `${label} cannot be asked (${answers})`, OTHER_SECRET_ADVICE);
   if (mayRun)
     return createFinding(
       "orphan",
       `${label} seems to run, but its agent does not answer (${answers})`,
-      "restart `quorate join` on that machine; if it runs, open the agent's port in the firewall",
+      "restart the member with `quorate join`; if that already runs there, open the agent's port in the firewall",
     );
   const replacement = serving === undefined ? "" : ", or on a new machine to replace it";
   return createFinding(
     "silent",
     `${label} does not answer (${answers})`,
     `check the network, and start \`quorate join\` on that machine${replacement}`,
+  );
+}
+
+/** A member with intact data starts with any settings, so only this finding reveals that it has opened the cluster. */
+function findWeakMembers(view: ClusterView): readonly StatusFinding[] {
+  const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
+  return members.flatMap(({ name, protection }) =>
+    SIDES.flatMap((side) => {
+      const weakness = protection && findWeakness(name, protection, members, side);
+      if (weakness === undefined) return [];
+      const code = protection?.allowsLess ? "less-protection-allowed" : "less-protection";
+      const advice = `on ${name}, ${weakness.advice}; then restart it`;
+      return { ...createFinding(code, weakness.problem, advice), machine: name };
+    }),
   );
 }
 

@@ -4,10 +4,13 @@ import { isReplaced } from "../lineage.ts";
 import { type ClusterMembers, hasLeader, type MachineStatus } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { findSilentMembers, type SilentMember } from "../silent-members.ts";
+import type { SecretStatus } from "./secret-status.ts";
 
 export interface TokenHints {
   readonly report?: Pick<Report, "clusterId" | "members" | "health"> | undefined;
   readonly size?: number | undefined;
+  /** The command's own secrets, the current one first. */
+  readonly secrets?: readonly SecretStatus[] | undefined;
   /** Why the token could not be read. */
   readonly error?: Error | undefined;
 }

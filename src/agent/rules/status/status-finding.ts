@@ -25,6 +25,11 @@ const SEVERITIES = {
   "cannot-report": "error",
   "backup-failed": "error",
   "port-closed": "error",
+  "other-secret": "error",
+  "secret-missing": "error",
+  "secrets-swapped": "error",
+  "less-protection": "error",
+  "less-protection-allowed": "warning",
   "cannot-heal": "warning",
   "certificate-expiring": "warning",
   removed: "warning",
@@ -46,6 +51,8 @@ export interface StatusFinding {
   readonly advice: string;
 }
 
+export const BOTH_JOIN_URLS =
+  "the new join URL in QUORATE_JOIN_URL and the old one in QUORATE_PREVIOUS_JOIN_URL";
 export const SEE_LOG = "see the log of `quorate join` on that machine";
 
 export function createFinding(code: StatusCode, problem: string, advice: string): StatusFinding {

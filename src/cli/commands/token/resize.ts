@@ -1,19 +1,18 @@
 /** `quorate token resize`: changes the size of a signed token, and removes the surplus members. */
 
-import { operatorAccess } from "#agent/member/cluster-access.ts";
 import type { Removal } from "#agent/membership/remove-members.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { deadlineAfter, removalFlags } from "#cli/support/removal-flags.ts";
-import { signedTokenAt } from "#cli/support/signed-token-at.ts";
+import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "#cli/support/signed-token-at.ts";
+import { toPageUrl } from "#client/signed/join-url.ts";
 import { OPEN_TOKEN_SIZE, resizeToken } from "#client/signed/manage-token.ts";
 import { votersIn } from "#client/signed/next-report.ts";
 import { UsageError } from "#lib/errors.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { plural } from "#lib/plural.ts";
 
 const HELP = `quorate token resize: grow or shrink a running cluster
 
-Usage: quorate token resize JOIN_URL SIZE [FLAGS]
+Usage: quorate token resize [JOIN_URL] SIZE [FLAGS]
 
 To grow, the command needs only the join URL. More machines can then join.
 
@@ -24,26 +23,31 @@ Exit codes: 0 the token has that size, 1 refused or not finished in time, 2 bad 
 `;
 
 export const resize = defineCommand({
-  flags: { Token: SECRET_FLAGS, ...removalFlags("2m") },
+  flags: { Token: JOIN_URL_FLAGS, ...removalFlags("2m") },
   help: HELP,
-  examples: ['quorate token resize "$JOIN_URL" 5'],
+  examples: ["quorate token resize 5"],
   argumentsMax: 2,
   argumentWords: [],
-  async run(values, [joinUrl = "", given = ""]) {
+  async run(values, args) {
+    const given = args.at(-1) ?? "";
+    const named = args.at(-2);
     if (!/^[1-9]\d{0,8}$/.test(given))
       throw new UsageError(`the size is ${JSON.stringify(given)}`, {
-        advice: "expected a join URL and a number of members, such as 5",
+        advice: "expected a number of members, such as 5",
       });
-    const [size, timeoutMs] = [Number(given), values.timeout];
-    const signal = deadlineAfter(timeoutMs);
+    // A script's unset variable must not select the cluster of the environment.
+    if (named === "") throw new UsageError("the join URL is empty");
+    const size = Number(given);
+    const joinUrl = named ?? joinUrlIn(values);
+    const signal = deadlineAfter(values.timeout);
     const token = signedTokenAt(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
     const { report } = await token.read();
     const shrinks = report !== undefined && report.members.length > size;
-    if (shrinks)
-      await shrink(
-        { token, report, access: operatorAccess(values), signal, timeoutMs, note: printNote },
-        size,
-      );
+    if (shrinks) {
+      if (named === undefined) printNote(`shrinking the cluster of ${toPageUrl(joinUrl)}`);
+      const { openRemoval } = await import("#cli/support/open-removal.ts");
+      await shrink(await openRemoval({ token, cluster: report, signal }, values), size);
+    }
     const missing = shrinks ? 0 : size - votersIn(await resizeToken(token, size));
     const next = missing > 0 ? `; start ${plural(missing, "more machine")} with \`quorate join\`` : "";
     process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);

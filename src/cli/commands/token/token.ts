@@ -10,14 +10,14 @@ import {
   type ServiceValues,
   serviceClient,
 } from "#cli/support/service-flags.ts";
+import { JOIN_URL_FLAGS } from "#cli/support/signed-token-at.ts";
 import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { tokenIn } from "#client/http/token-url.ts";
-import { isSigned, readJoinUrl, withSecret } from "#client/signed/join-url.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
+import { findJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
+import { isJoinUrl, isSigned, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
-import { boolean, integer } from "#lib/flags/flags.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { resize } from "./resize.ts";
@@ -67,46 +67,69 @@ const list = defineCommand({
 });
 
 const show = defineCommand({
-  flags: COMMON_FLAGS,
+  flags: { Token: JOIN_URL_FLAGS, ...COMMON_FLAGS },
   ...manualOf("show", "show a token's members and refused registrations", '"$URL"'),
   argumentsMax: 1,
-  async run(values, [name = ""], { given }) {
-    const details = await adminClient(values, given).show(name);
+  async run(values, [name], { given }) {
+    const details = await adminClient(values, given).show(name ?? findToken(values));
     print(values, details, detailsText(details));
     return 0;
   },
 });
 
 const extend = defineCommand({
-  flags: { Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
+  flags: { Token: JOIN_URL_FLAGS, Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
   ...manualOf("extend", "postpone a token's expiry", '"$URL" --by 30d'),
   argumentsMax: 1,
-  async run(values, [name = ""], { given }) {
-    const details = await adminClient(values, given).extend(name, values.by);
+  async run(values, [name], { given }) {
+    const details = await adminClient(values, given).extend(name ?? findToken(values), values.by);
     print(values, details, printable(`Token ${nameOf(details)} now expires at ${details.expires_at}`));
     return 0;
   },
 });
 
 const remove = defineCommand({
-  flags: { ...COMMON_FLAGS, Service: { ...SERVICE_FLAGS.Service, ...SECRET_FLAGS } },
+  flags: {
+    Token: {
+      ...JOIN_URL_FLAGS,
+      yes: withoutVariable(boolean("delete a token that is not given as an argument")),
+    },
+    ...COMMON_FLAGS,
+  },
   help: `quorate token delete: delete a token and its DNS names
 
 Usage: quorate token delete JOIN_URL [FLAGS]
        quorate token delete HASH|TOKEN|URL [FLAGS]
+       quorate token delete --yes [FLAGS]
+
+Without an argument, it finds the join URL as other commands do. That may be another cluster's than you think,
+so it only names the token unless you add --yes.
 `,
-  examples: ['quorate token delete "$JOIN_URL"', 'quorate token delete "$URL" --access-key-file admin.key'],
+  examples: [
+    'quorate token delete "$QUORATE_JOIN_URL"',
+    'quorate token delete "$URL" --access-key-file admin.key',
+  ],
   argumentWords: [],
   argumentsMax: 1,
-  async run(values, [name = ""], { given }) {
-    const isJoinUrl = values.accessKeyFile === "" && isSigned(name) && name.includes("://");
-    const hasSecret = isJoinUrl && (name.includes("#") || secretFrom(values.secretFile) !== undefined);
-    const details = await (hasSecret || (isJoinUrl && installedIfReadable(given) === undefined)
-      ? serviceClient(values).delete(joinUrlOf(name, values.secretFile))
-      : adminClient(values, given).delete(isSigned(name) ? tokenIn(name) : name));
+  async run(values, [argument], { given }) {
+    const name = argument ?? findToken(values);
+    const page = toPageUrl(name);
+    if (argument === undefined && !values.yes)
+      throw new UsageError(`this would delete the token ${page} and its DNS names`, {
+        advice: "if that is the right token, add --yes",
+      });
+    const hasKey = values.accessKeyFile !== "";
+    const isSignedUrl = isSigned(page) && page.includes("://");
+    const needsSecret =
+      isSignedUrl && !hasKey && (isJoinUrl(name) || installedIfReadable(given) === undefined);
+    // Somebody who has only the page's URL needs to hear about the join URL, and not about an admin key.
+    if (needsSecret) requireJoinUrl(name);
+    const details = await (needsSecret
+      ? serviceClient(values).delete(name)
+      : adminClient(values, given).delete(page));
     print(
       values,
-      details ?? { token: tokenIn(name) },
+      details ?? { token: tokenIn(page) },
       printable(`Token ${details === undefined ? "" : `${nameOf(details)} `}deleted`),
     );
     return 0;
@@ -115,11 +138,13 @@ Usage: quorate token delete JOIN_URL [FLAGS]
 
 export const token = commandGroup("token", HELP, { list, show, extend, resize, delete: remove });
 
-/** @throws RefusedError bad_secret, also if there is no secret. */
-function joinUrlOf(url: string, secretFile: string): string {
-  const joinUrl = withSecret(url, secretFrom(secretFile));
-  readJoinUrl(joinUrl);
-  return joinUrl;
+/** For a command without an argument. An empty argument is an error instead, because it is usually an unset variable. */
+function findToken(flags: JoinUrlFlags): string {
+  const joinUrl = findJoinUrl(flags);
+  if (joinUrl !== undefined) return joinUrl;
+  throw new UsageError("missing token", {
+    advice: "give its hash, its discovery URL or the token itself, or set QUORATE_JOIN_URL",
+  });
 }
 
 function adminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
@@ -132,7 +157,7 @@ function adminClient(values: ServiceValues, given: ReadonlySet<string>): Discove
 }
 
 function manualOf(name: string, summary: string, example: string): Omit<Manual, "flags"> {
-  const usage = `quorate token ${name}${name === "list" ? "" : " HASH|TOKEN|URL"} [FLAGS]`;
+  const usage = `quorate token ${name}${name === "list" ? "" : " [HASH|TOKEN|URL]"} [FLAGS]`;
   return {
     help: `quorate token ${name}: ${summary}\n\nUsage: ${usage}\n`,
     examples: [`quorate token ${name} ${example} --access-key-file admin.key`],

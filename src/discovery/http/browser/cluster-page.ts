@@ -13,8 +13,10 @@ import { openRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   currentMembers,
   currentVoters,
+  hasFoundingEnded,
   healthOf,
   initialCluster,
+  isFollowed,
   wantedSizeOf,
 } from "#discovery/rules/signed/current-members.ts";
 import { descriptorOf } from "#discovery/rules/signed/stored-messages.ts";
@@ -32,6 +34,7 @@ import { renderAnnouncementList } from "./announcement-list.ts";
 import { startSection, useSection } from "./command-sections.ts";
 import { ageText, healthLabel, memberHealth, problemsBanner } from "./health-view.ts";
 import { quorateCommand } from "./shell-commands.ts";
+import { formatJoinVariable } from "./signed-commands.ts";
 import { type CommandContext, isLocalService } from "./start-commands.ts";
 import { agoText, dateText } from "./time-text.ts";
 
@@ -74,7 +77,7 @@ ${addressSection(view)}
 ${section("members", "Members", membersOf(view))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "Registered after the cluster was full", lateOf(view))}
-${section("start", "Start the members", isClosed(view) ? undefined : startSection(cluster, view, view.root))}
+${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : startSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 <div class="folds" id="folds">${[
     fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
@@ -92,7 +95,7 @@ function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const [voters, size] = [currentVoters(cluster).length, wantedSizeOf(cluster)];
   const [tone, label] = healthLabel(health);
   const title = `The cluster is ${label.toLowerCase()}`;
-  const detail = html`${voters} of ${plural(size, "member")} joined. ${ageText(cluster, health, view.now)}`;
+  const detail = html`${voters} of ${plural(size, "member")} ${isFollowed(cluster) ? "joined" : "registered"}. ${ageText(cluster, health, view.now)}`;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
 ${addressSection(view)}
@@ -150,11 +153,6 @@ function fold(id: string, summary: string, content: Markup | undefined): Markup 
     : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
 }
 
-/** Whether a signed token is outside its founding window. */
-function isClosed({ cluster, now }: ClusterView): boolean {
-  return now > (descriptorOf(cluster)?.foundUntil ?? now);
-}
-
 function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: string, detail: string] {
   const { cluster } = view;
   const { size } = cluster;
@@ -163,12 +161,14 @@ function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: s
     return ["done", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
   if (isSealed(cluster))
     return ["done", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
-  if (isClosed(view))
+  if (hasFoundingEnded(cluster, view.now))
     return [
       "bad",
       `${registered} of ${all} registered`,
       "The founding window has ended, and no cluster has reported.",
     ];
+  if (cluster.signed !== undefined)
+    return ["pending", "Waiting for founders", `${registered} of ${all} registered.`];
   return [
     "pending",
     `${registered} of ${all} registered`,
@@ -267,7 +267,7 @@ function addressSection({ cluster, discoveryUrl, isProtected }: ClusterView): Ma
     return section(
       "address",
       "Signed token",
-      html`${copyable(discoveryUrl, "Copy the token’s URL")}<p class="hint">Machines need the join URL, which is this URL followed by <code>#SECRET</code>. This service does not know the secret.${founding} ${expiry}.</p>`,
+      html`${copyable(discoveryUrl, "Copy the token’s URL")}<p class="hint">This URL holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding} ${expiry}.</p>`,
     );
   }
   const advice = isSealed(cluster)
@@ -285,10 +285,14 @@ function withoutQuery(url: string): string {
 }
 
 function troubleOf({ cluster, base, discoveryUrl, root }: ClusterView): Markup {
+  const doctor = `${quorateCommand(isLocalService({ base }))} doctor`;
+  const command = cluster.signed
+    ? `${formatJoinVariable(base)} ${doctor}`
+    : `${doctor} ${shellQuoted(discoveryUrl)}`;
   return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
 ${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
-${copyable(`${quorateCommand(isLocalService({ base }))} doctor ${cluster.signed ? '"$JOIN_URL"' : shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
+${copyable(command, "Copy the doctor command")}
 <p>If the member logged an error, look it up in <a href="${root}docs/reference/errors">Error messages</a>.</p>`;
 }
 

@@ -1,4 +1,5 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
+
 import { html } from "hono/html";
 import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
 import { currentVoters } from "#discovery/rules/signed/current-members.ts";
@@ -9,6 +10,7 @@ import { sentence } from "#wire/web/status.ts";
 import { type Tab, tabs } from "#wire/web/tabs.ts";
 import { knownMembers } from "./planned-members.ts";
 import { checkCluster, quorateCommand } from "./shell-commands.ts";
+import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
 import {
   type CommandContext,
   isLocalService,
@@ -22,6 +24,7 @@ const ENDPOINTS_MAX = 7;
 
 /** @param root The relative path to the service's root. */
 export function startSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
+  if (cluster.signed !== undefined) return renderJoinCommand(cluster, context.base, root);
   const methods = startMethods(cluster, context).map(({ label, hint, guide, offers }) => {
     const id = idOf(label);
     const link = guide && html` <a href="${root}docs/${guide[1]}">${guide[0]}</a>`;
@@ -35,12 +38,15 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
   if (methods.length === 0) return undefined;
   const advice = adviceOf(cluster);
   // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
-  return html`${advice}${tabs("method", "Method", methods)}`;
+  return html`${advice}${tabs("method", "Method", methods)}${renderPlainNotice(cluster, root)}`;
 }
 
-function adviceOf({ signed, members }: Cluster): Markup | "" {
-  if (signed !== undefined)
-    return html`<p class="hint">Set <code>$JOIN_URL</code> to the whole join URL first. Keep the same command for as long as the cluster lives.</p>`;
+function renderPlainNotice(cluster: Cluster, root: string): Markup {
+  const hasPeerTls = /^https:/i.test(currentVoters(cluster)[0]?.peerUrls[0] ?? "");
+  return html`<p class="hint" id="unencrypted">With these commands, ${hasPeerTls ? "client" : "all"} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>`;
+}
+
+function adviceOf({ members }: Cluster): Markup | "" {
   return members.some(hasRegistered)
     ? ""
     : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
@@ -72,14 +78,11 @@ function idOf(label: string): string {
 /** Returns the next steps once all members are known. */
 export function useSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
   if (!isSealed(cluster)) return undefined;
-  const reported = currentVoters(cluster).flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const endpoints = (
-    reported.length > 0
-      ? reported
-      : knownMembers(cluster, context.defaultClientPort).map(
-          ({ host, clientPort }) => `${host}:${clientPort}`,
-        )
-  ).slice(0, ENDPOINTS_MAX);
+  if (cluster.signed !== undefined)
+    return html`${renderClientCommands(cluster, context.base, root)}${digOf(context)}`;
+  const endpoints = knownMembers(cluster, context.defaultClientPort)
+    .map(({ host, clientPort }) => `${host}:${clientPort}`)
+    .slice(0, ENDPOINTS_MAX);
   const programs = [
     ["quorate ctl", `${quorateCommand(isLocalService(context))} ctl`],
     ["etcdctl", "etcdctl"],
@@ -88,13 +91,9 @@ export function useSection(cluster: Cluster, context: CommandContext, root: stri
     label,
     content: copyable(checkCluster(program, endpoints), `Copy the commands for ${label}`),
   }));
-  const guess =
-    reported.length > 0
-      ? ""
-      : " Members register only their peer URLs, so change these endpoints if yours differ.";
-  return html`<p class="hint">Check the members’ health, and store a key.${guess}</p>${tabs("client", "Client", programs)}
+  return html`<p class="hint">Check the members’ health, and store a key. Members register only their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
 ${digOf(context)}
-${cluster.signed ? "" : html`<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`}`;
+<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`;
 }
 
 function digOf(context: CommandContext): Markup | "" {

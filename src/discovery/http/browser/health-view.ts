@@ -6,6 +6,7 @@ import { humanBytes } from "#lib/go/human-bytes.ts";
 import {
   type Condition,
   conditionOf,
+  findExpiry,
   type HealthProblem,
   type HealthVerdict,
   hasRecentCheck,
@@ -82,11 +83,12 @@ export function memberHealth(cluster: Cluster, verdict: HealthVerdict, id: strin
   if (name === "") return badge("pending", "Not started");
   const { version, dbBytes, certificate } = report?.health?.members.find((each) => each.id === id) ?? {};
   const condition = report === undefined || !hasRecentCheck(verdict) ? "unknown" : conditionOf(report, id);
+  const expiry = findExpiry(certificate);
   const facts = [
     isLearner && condition !== "learner" && "Learner",
     version && `etcd ${version}`,
     dbBytes !== undefined && `${humanBytes(dbBytes)} database`,
-    certificate && html`certificate until ${dateText(certificate.until)}`,
+    expiry !== undefined && html`certificate until ${dateText(expiry)}`,
   ].filter(Boolean);
   return html`${facts.length === 0 ? "" : html`<small class="hint">${facts.map((fact, at) => html`${at === 0 ? "" : " · "}${fact}`)}</small>`}${badge(...BADGES[condition])}`;
 }

@@ -1,8 +1,8 @@
-/** Chooses the ways to start a cluster's missing members: on this machine, on several, or through DNS. Pure. */
+/** Chooses the ways to start an open token's missing members: on this machine, on several, or through DNS. Pure. */
 
 import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
-import { currentVoters, isFollowed } from "#discovery/rules/signed/current-members.ts";
+import { currentVoters } from "#discovery/rules/signed/current-members.ts";
 import { v3NameOf } from "#discovery/rules/v3-name.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
@@ -52,8 +52,6 @@ export interface CommandContext {
 interface Launch {
   readonly program: string;
   readonly flags: readonly string[];
-  /** Whether `quorate join` starts the program. */
-  readonly hasAgent?: boolean;
   readonly note?: string | undefined;
 }
 
@@ -61,10 +59,6 @@ interface Launch {
 const DECLARED_SHOWN_MAX = 7;
 
 const NODE = "quorate node";
-const SIGNED_LAUNCHES: readonly Launch[] = [
-  { program: "etcd", flags: [], hasAgent: true },
-  { program: NODE, flags: [], hasAgent: true },
-];
 const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
 const NO_ETCD_NEEDED =
   "This needs no etcd. If quorate is not installed, paste it in the directory of your clone.";
@@ -90,17 +84,16 @@ export function nameServerOf(context: CommandContext): HostPort | undefined {
   return isLocalService(context) || (port !== 53 && !isLoopbackHost(host)) ? { host, port } : undefined;
 }
 
-/** Returns the most likely method first, and none once all members have registered, until the cluster reports. */
+/** Returns the most likely method first, and none once all members have registered. */
 export function startMethods(cluster: Cluster, context: CommandContext): readonly StartMethod[] {
   const known = knownMembers(cluster, context.defaultClientPort);
-  if (isFollowed(cluster)) return [severalMachines(cluster, context, [], SIGNED_LAUNCHES)];
   if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
   const local = missingLocalMembers(cluster, known);
-  const launches = cluster.signed === undefined ? urlLaunches(cluster, context, known) : SIGNED_LAUNCHES;
+  const launches = urlLaunches(cluster, context, known);
   const here = local && { label: "This machine", hint: TOGETHER, offers: together(launches, local) };
   // The service refuses other machines once a member advertises loopback.
   const apart = here && known.length > 0 ? undefined : severalMachines(cluster, context, known, launches);
-  const dns = cluster.signed === undefined ? throughDns(cluster, context, known, local) : undefined;
+  const dns = throughDns(cluster, context, known, local);
   if (here && isLocalService(context))
     return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
   const isMadeForDns = cluster.domain !== undefined && isSealed(cluster);
@@ -223,8 +216,7 @@ function declaration({ token, size }: Cluster, context: CommandContext): StartMe
   };
 }
 
-function formatCommand(program: string, hasAgent: boolean, quorate: string): string {
-  if (hasAgent) return `${quorate} join --discovery "$JOIN_URL" -- ${program}`;
+function formatCommand(program: string, quorate: string): string {
   return program === NODE ? `${quorate} node` : "etcd";
 }
 
@@ -232,13 +224,13 @@ function formatCommand(program: string, hasAgent: boolean, quorate: string): str
 function together(launches: readonly Launch[], members: readonly PlannedMember[]): readonly StartCommand[] {
   return launches
     .toSorted((a, b) => Number(b.program === NODE) - Number(a.program === NODE))
-    .map(({ program, flags, note, hasAgent = false }) => ({
+    .map(({ program, flags, note }) => ({
       program,
       note: program === NODE ? `${NO_ETCD_NEEDED} ${note ?? ""}`.trim() : note,
       commands: [
         {
           name: undefined,
-          text: startTogether(formatCommand(program, hasAgent, quorateCommand(true)), flags, members),
+          text: startTogether(formatCommand(program, quorateCommand(true)), flags, members),
         },
       ],
     }));
@@ -246,18 +238,13 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
 
 /** @param advertise Returns the host that a member advertises for its declared host. */
 function separately(
-  { program, flags, note, hasAgent = false }: Launch,
+  { program, flags, note }: Launch,
   members: readonly PlannedMember[],
   advertise = (host: string): string => host,
 ): StartCommand {
   const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
     name: member.name,
-    text: startOne(
-      formatCommand(program, hasAgent, quorateCommand(false)),
-      flags,
-      member,
-      advertise(member.host),
-    ),
+    text: startOne(formatCommand(program, quorateCommand(false)), flags, member, advertise(member.host)),
   }));
   return { program, note, commands };
 }

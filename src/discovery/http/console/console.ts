@@ -1,4 +1,5 @@
 /** The routes of the console. Each page is a GET, and each change is a POST that redirects to a page. */
+
 import { Hono } from "hono";
 import { csrf } from "hono/csrf";
 import { html } from "hono/html";
@@ -11,6 +12,7 @@ import { extendCluster } from "#discovery/rules/extend-cluster.ts";
 import { RetryLaterError } from "#discovery/rules/refusal.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { hasCode } from "#lib/errors.ts";
+import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
@@ -113,11 +115,9 @@ export function createConsole(services: HttpServices): App {
     withToken(async (c, cluster) => {
       const given = (await parametersOf(c)).get("by") ?? "";
       const { by } = readParameters({ by: EXTENSION }, new URLSearchParams({ by: given }));
+      const now = discovery.systemNow();
       if (c.req.method !== "POST")
-        return page(
-          c,
-          extendPage(cluster, root(c), given, extendCluster(cluster, by, discovery.systemNow()).expiresAt),
-        );
+        return page(c, extendPage(cluster, now, root(c), given, extendCluster(cluster, by, now).expiresAt));
       await discovery.extend(cluster.token, by, c.get("caller"));
       return seeOther(`${root(c)}admin/token?id=${idOf(cluster)}&extended`);
     }),
@@ -126,7 +126,7 @@ export function createConsole(services: HttpServices): App {
     ["GET", "POST"],
     "/admin/delete",
     withToken(async (c, cluster) => {
-      if (c.req.method !== "POST") return page(c, deletePage(cluster, root(c)));
+      if (c.req.method !== "POST") return page(c, deletePage(cluster, discovery.systemNow(), root(c)));
       await discovery.retire(cluster.token, c.get("caller"));
       return seeOther(`${root(c)}admin/list?deleted`);
     }),
@@ -175,8 +175,8 @@ async function listView(
 async function search({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
   const query = catalogQuery(await formOf(c));
   const words: string[] = [];
-  // A join URL has a secret in its fragment.
-  for (const word of query.search.replaceAll(/#\S*/g, "").match(/\S+/g) ?? []) {
+  // The secret of a pasted join URL must not get into the address of the results.
+  for (const word of hideUrlSecrets(query.search).match(/\S+/g) ?? []) {
     const [label = ""] = word.split(".");
     const path = /^https?:\/\/[^/]+\//.test(word)
       ? pathOf(word)

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
-import { healthOf, wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
+import { hasFoundingEnded, healthOf, wantedSizeOf } from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -85,6 +85,8 @@ export function statusBadge(cluster: Cluster, now: number): Markup {
   if (health !== undefined && (health.state !== "healthy" || kind === undefined))
     return badge(...healthLabel(health));
   if (kind === "fault") return badge("bad", "Problem");
+  if (hasFoundingEnded(cluster, now)) return badge("warning", "Never formed");
+  if (cluster.signed !== undefined) return badge("pending", "Waiting for founders");
   if (kind === "incomplete") return badge("warning", "Incomplete");
   return isSealed(cluster) ? badge("done", "Complete") : badge("pending", "Waiting");
 }

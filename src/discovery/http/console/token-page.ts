@@ -51,7 +51,7 @@ export function tokenPage(cluster: Cluster, root: string, notice: Markup | "", n
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summaryOf(cluster))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
+<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summaryOf(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
 ${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
 ${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && memberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
@@ -65,20 +65,26 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 }
 
 /** @param by A duration such as `7d`. @param until The new expiry, in milliseconds since 1970. */
-export function extendPage(cluster: Cluster, root: string, by: string, until: number): PageContent {
+export function extendPage(
+  cluster: Cluster,
+  now: number,
+  root: string,
+  by: string,
+  until: number,
+): PageContent {
   const text = html`The token will expire on <b>${dateText(until)}</b> instead of ${dateText(cluster.expiresAt ?? until)}.`;
   const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
-  return confirmation("Extend", cluster, root, text, submit);
+  return confirmation("Extend", cluster, now, root, text, submit);
 }
 
-export function deletePage(cluster: Cluster, root: string): PageContent {
+export function deletePage(cluster: Cluster, now: number, root: string): PageContent {
   const effect = isFollowed(cluster)
     ? "The cluster keeps running, but machines can no longer join it through this token."
     : isSealed(cluster)
       ? "A cluster that has formed keeps running."
       : "Members that are still waiting will fail to start.";
   const text = html`Its discovery URL and DNS records stop working. ${effect} You cannot undo this.`;
-  return confirmation("Delete", cluster, root, text, html`<button class="danger">Delete token</button>`);
+  return confirmation("Delete", cluster, now, root, text, html`<button class="danger">Delete token</button>`);
 }
 
 export function missingPage(root: string): PageContent {
@@ -92,6 +98,7 @@ export function missingPage(root: string): PageContent {
 function confirmation(
   verb: string,
   cluster: Cluster,
+  now: number,
   root: string,
   text: Markup,
   submit: Markup,
@@ -99,7 +106,7 @@ function confirmation(
   const [title, id] = [`${verb} ${nameOf(cluster)}?`, idOf(cluster)];
   return {
     title,
-    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summaryOf(cluster)}</p><p>${text}</p>
+    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summaryOf(cluster, now)}</p><p>${text}</p>
 <form method="post" action="${root}admin/${verb.toLowerCase()}?id=${id}" class="actions"><a href="${root}admin/token?id=${id}">Cancel</a>${submit}</form></div>`,
   };
 }

@@ -48,6 +48,7 @@ export function prepareStatements(db: Database.Database) {
     ),
     seal: prepare<[number | null, number]>("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: prepare<[number | null, number]>("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
+    setDomain: prepare<[string, number]>("UPDATE clusters SET domain_path = ? WHERE created_index = ?"),
     setRefusals: prepare<[string, number]>("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
     setSigned: prepare<[string, number]>("UPDATE clusters SET signed = ? WHERE created_index = ?"),
     deleteCluster: prepare<[number]>("DELETE FROM clusters WHERE created_index = ?"),

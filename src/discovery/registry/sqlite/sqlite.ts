@@ -343,6 +343,8 @@ export class SqliteStore {
     }
     if (before !== undefined && before.expiresAt !== after.expiresAt)
       sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
+    if (before !== undefined && after.domain !== undefined && before.domain !== after.domain)
+      sql.setDomain.run(reverseLabels(after.domain), after.createdIndex);
     if (before?.refusals !== after.refusals)
       sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
     if (before?.signed !== after.signed) sql.setSigned.run(JSON.stringify(after.signed), after.createdIndex);

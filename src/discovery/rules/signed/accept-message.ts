@@ -1,6 +1,8 @@
 /** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
+
 import { formatDuration } from "#lib/flags/flags.ts";
 import { REPORT_INTERVAL_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
+import { checkFounderProtection } from "#wire/signed/judge-protection.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Deletion,
@@ -11,6 +13,8 @@ import {
   type SignedRegistration,
   sameMembers,
 } from "#wire/signed/messages.ts";
+import { isTwin, supersedes } from "#wire/signed/supersedes.ts";
+import { checkDomain } from "../check-domain.ts";
 import { type Cluster, isSealed, type SignedCluster, type Token, type Tombstone } from "../cluster.ts";
 import {
   checkSize,
@@ -70,7 +74,7 @@ export function acceptMessage(
   if (!isSignedCluster(state)) return create(rules, isCluster(state) ? undefined : state, request, moment);
   switch (message.purpose) {
     case "descriptor":
-      return { state };
+      return claimDomain(rules, state, message, request, moment);
     case "registration":
       return register(state, message, request, moment);
     case "report":
@@ -112,6 +116,29 @@ function create(
   return { state, events: 1 };
 }
 
+/**
+ * A token that replaces another one's secret can only get its domain once the other token is gone. The last report must
+ * name that domain too, so a replayed descriptor gains nothing. Otherwise a descriptor leaves an existing token alone.
+ */
+function claimDomain(
+  rules: Rules,
+  cluster: SignedCluster,
+  descriptor: Descriptor,
+  request: SignedRequest,
+  moment: SignedMoment,
+): Outcome {
+  const { domain } = descriptor;
+  if (cluster.domain !== undefined || domain === undefined || domain !== reportOf(cluster)?.domain)
+    return { state: cluster };
+  checkClock(descriptor, moment);
+  // A domain needs the same key as a new token.
+  request.creator();
+  return {
+    state: { ...cluster, domain: checkDomain(rules.allowedDomains, domain), expiresAt: undefined },
+    events: 1,
+  };
+}
+
 /** Returns the registration as the discovery protocols would carry it. Its ID stands for its URLs: see `withFinalIds`. */
 export function registerRequestOf(
   { token, name, peerUrls }: SignedRegistration,
@@ -138,16 +165,21 @@ function register(
 ): Outcome {
   const descriptor = descriptorOf(cluster);
   if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
-  const request = registerRequestOf(message, from);
-  const earlier =
-    cluster.signed.registrations[cluster.members.findIndex(({ value }) => value === request.value)];
+  const stored = cluster.signed.registrations.map((each) => messageIn("registration", each));
   // This comes first, so that a stranger's replay does not even leave a refusal.
-  if (earlier !== undefined && message.time <= messageIn("registration", earlier).time)
-    return { state: cluster };
+  if (stored.some((each) => supersedes(each, message))) return { state: cluster };
   checkClock(message, moment);
   checkWindow(descriptor, moment);
-  const plan = registerMember(cluster, request, moment);
-  const registrations = cluster.signed.registrations.toSpliced(plan.rank, 1, envelope);
+  // Founders check this themselves, but cannot see one that registers at the same time.
+  const others = stored.filter((each) => each.nonce !== message.nonce && !isTwin(each, message));
+  if (message.protection !== undefined) checkFounderProtection(message.protection, others);
+  // Nobody starts before the token is complete, so a founder with a new name or address can give up its old place.
+  const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isTwin(each, message));
+  const members = cluster.members.filter((_, rank) => rank !== oldRank);
+  const plan = registerMember({ ...cluster, members }, registerRequestOf(message, from), moment);
+  const registrations = cluster.signed.registrations
+    .filter((_, rank) => rank !== oldRank)
+    .toSpliced(plan.rank, 1, envelope);
   const length = registrations.reduce((sum, each) => sum + each.message.length, 0);
   if (length > VALUES_LENGTH_MAX)
     refuse(
@@ -155,8 +187,9 @@ function register(
       `the registrations would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
   const state = { ...plan.cluster, signed: { ...cluster.signed, registrations } };
-  const isFounder = plan.created && plan.rank < placesOf(cluster);
-  return { ...prepay(state, isFounder, moment.now), events: plan.created ? 1 : 0, plan };
+  const hasMoved = oldRank >= 0;
+  const isFounder = plan.created && !hasMoved && plan.rank < placesOf(cluster);
+  return { ...prepay(state, isFounder, moment.now), events: plan.created || hasMoved ? 1 : 0, plan };
 }
 
 function follow(

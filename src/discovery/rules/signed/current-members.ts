@@ -12,7 +12,7 @@ import {
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
 import { memberIdOf } from "../member-id.ts";
-import { listAnnouncements, messageIn, reportOf } from "./stored-messages.ts";
+import { descriptorOf, listAnnouncements, messageIn, reportOf } from "./stored-messages.ts";
 
 /** The member IDs of a signed token's founders depend on all registrations, so the stored ones are provisional. */
 export function withFinalIds(cluster: Cluster): Cluster {
@@ -58,11 +58,17 @@ export function isFollowed({ signed }: Cluster): boolean {
   return signed?.report !== undefined;
 }
 
-/** Undefined until the cluster has reported, or announced a fault. @param now Milliseconds since 1970. */
+/** Whether it is too late for a signed token's founders to register. @param now Milliseconds since 1970. */
+export function hasFoundingEnded(cluster: Cluster, now: number): boolean {
+  return now > (descriptorOf(cluster)?.foundUntil ?? now);
+}
+
+/** Undefined for an open token, and while a signed one waits for its founders. @param now Milliseconds since 1970. */
 export function healthOf(cluster: Cluster, now: number): HealthVerdict | undefined {
   const report = reportOf(cluster);
+  const isFounded = cluster.signed !== undefined && isSealed(cluster);
   // A fault that has expired without being withdrawn leaves the cluster silent.
-  if (report === undefined && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
+  if (report === undefined && !isFounded && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
   const verdict =
     report === undefined ? UNREPORTED : judgeHealth(report, cluster.signed?.reportedAt ?? 0, now);
   const announcements = listAnnouncements(cluster, now);

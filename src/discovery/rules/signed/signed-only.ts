@@ -4,7 +4,7 @@ import type { Token } from "../cluster.ts";
 import { refuse } from "../refusal.ts";
 
 export const SIGNED_ONLY =
-  'this is a signed token, which etcd cannot use by itself; start etcd with `quorate join --discovery "$JOIN_URL" -- etcd …`';
+  "this is a signed token, which etcd cannot use by itself; start etcd with `quorate join -- etcd …`, with the join URL in QUORATE_JOIN_URL";
 
 /** Checks only the form of the text. The token need not exist. */
 export function isSignedToken(text: string): text is Token {

@@ -3,6 +3,7 @@
 import { quoted } from "#lib/go/quote.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { refuse, singleArgument } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
@@ -18,13 +19,21 @@ export const moveLeader = command({
     );
     const to = parseMemberId(id, (why) => why);
     const client = await session.client();
+    let failure: RpcError | undefined;
     for (const endpoint of client.endpoints) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
-      const { leader, header } = await client.call(Maintenance.Status, {}, options);
-      if (leader !== header?.memberId) continue;
-      const simple = (): string => `Leadership transferred from ${formatId(leader)} to ${formatId(to)}\n`;
+      // A join URL lists every member, and one that is down must not hide the leader.
+      const status = await client.call(Maintenance.Status, {}, options).catch((error: unknown) => {
+        if (!(error instanceof RpcError)) throw error;
+        failure ??= error;
+        return undefined;
+      });
+      if (status === undefined || status.leader !== status.header?.memberId) continue;
+      const simple = (): string =>
+        `Leadership transferred from ${formatId(status.leader)} to ${formatId(to)}\n`;
       return session.callAndPrint(Maintenance.MoveLeader, { targetId: to }, { simple }, options);
     }
+    if (failure !== undefined) throw failure;
     const hint = `the leader is not among ${quoted(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
     return refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
   },

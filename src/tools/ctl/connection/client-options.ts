@@ -1,22 +1,22 @@
 /** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
 
+import { isExpected, toProblem, UsageError } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { acceptingName } from "#wire/pki/client-tls.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { ExitCode, Failure, refuse, textOf } from "../exit.ts";
-import type { GlobalValues } from "../global-flags.ts";
+import type { GlobalValues, Invocation } from "../global-flags.ts";
 import { promptPassword, readCredentials } from "../input.ts";
+import { chooseJoinUrl, namesEndpoints } from "./choose-join-url.ts";
 
 export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
 
 /** Discovers the endpoints and prompts for the password, if the flags ask for it. @throws Failure */
-export async function clientOptions(
-  values: GlobalValues,
-  given: ReadonlySet<string>,
-): Promise<ClientOptions> {
-  const { cert, key, cacert, authJwtToken, maxRequestBytes, maxRecvBytes } = values;
+export async function clientOptions(invocation: Invocation): Promise<ClientOptions> {
+  const { values, given } = invocation;
+  const { authJwtToken, maxRequestBytes, maxRecvBytes } = values;
   for (const name of ["cert", "key", "cacert"] as const)
     if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
   if (authJwtToken !== "" && values.user !== "")
@@ -25,15 +25,35 @@ export async function clientOptions(
     refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
   useNameServers(values.nameServer);
   return {
-    endpoints: await endpointsOf(values),
-    isSecure: !values.insecureTransport || [cert, key, cacert].some((file) => file !== ""),
-    tls: openTls(values),
+    ...(await findCluster(invocation).catch(toFailure)),
     keepalive: { intervalMs: values.keepaliveTime, timeoutMs: values.keepaliveTimeout },
     user: await userOf(values),
     token: authJwtToken || undefined,
     ...(maxRequestBytes > 0 && { sendBytesMax: maxRequestBytes }),
     ...(maxRecvBytes > 0 && { receiveBytesMax: maxRecvBytes }),
   };
+}
+
+async function findCluster(invocation: Invocation): Promise<ClientOptions> {
+  const { values, typed } = invocation;
+  const joinUrl = await chooseJoinUrl(invocation);
+  if (joinUrl === undefined) {
+    const { cert, key, cacert } = values;
+    const isSecure = !values.insecureTransport || [cert, key, cacert].some((file) => file !== "");
+    return { endpoints: await endpointsOf(values), isSecure, tls: openTls(values) };
+  }
+  // Nobody signs SRV records, so they must not lead to plain text.
+  const selection = { ...values, discovery: "", insecureDiscovery: false };
+  const source = typed.has("discovery-srv") ? { endpoints: [] } : { discoverySrv: "" };
+  const selected = namesEndpoints(typed) ? await endpointsOf({ ...selection, ...source }) : undefined;
+  const { openSignedCluster } = await import("./signed-cluster.ts");
+  return openSignedCluster(joinUrl, invocation, selected);
+}
+
+function toFailure(error: unknown): never {
+  if (!isExpected(error)) throw error;
+  const { problem, advice } = toProblem(error);
+  throw new Failure(error instanceof UsageError ? ExitCode.badArguments : ExitCode.error, problem, advice);
 }
 
 async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {

@@ -2,6 +2,7 @@
 
 import { tokenService } from "#client/http/token-service.ts";
 import { readMemberValue } from "#client/registration/initial-cluster.ts";
+import { isSigned } from "#client/signed/join-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { hasCode, messageOf } from "#lib/errors.ts";
 import { quoted } from "#lib/go/quote.ts";
@@ -15,7 +16,9 @@ import type { GlobalValues } from "../global-flags.ts";
 /** @returns client URLs. The list is empty if `--insecure-discovery=false` rules out all records. @throws Failure */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
-    return await (values.discovery === "" ? bySrv(values) : byToken(values));
+    // A join URL only gets here from the environment, if explicit endpoints have beaten it.
+    if (values.discovery !== "" && !isSigned(values.discovery)) return await byToken(values);
+    return values.discoverySrv === "" ? [] : await bySrv(values);
   } catch (error) {
     const hint = hasCode(error, "srv_lookup") ? nameServerAdvice() : "set --endpoints=HOST:PORT";
     throw new Failure(ExitCode.error, textOf(error), hint);
@@ -34,7 +37,12 @@ async function bySrv(values: GlobalValues): Promise<readonly string[]> {
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { discovery, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  const { url, http } = tokenService(discovery, { caFile, certFile, keyFile });
+  // Earlier releases had one set of flags for the service and the members of an open token.
+  const { url, http } = tokenService(discovery, {
+    caFile: values.discoveryCacert || caFile,
+    certFile: values.discoveryCert || certFile,
+    keyFile: values.discoveryKey || keyFile,
+  });
   const result = await readV2({ url, http, timeoutMs });
   if (result.type === "unavailable" && result.error !== undefined) throw result.error;
   if (result.type !== "listing") {

@@ -5,7 +5,7 @@ import type { VerifiedState } from "#client/signed/verify-state.ts";
 import type { AgentFacts } from "../judge/agents.ts";
 import { expectedFailure } from "../node-messages.ts";
 
-export interface AgentRoutes {
+interface AgentRoutes {
   readonly network: AgentNetwork;
   /** The agents to ask besides those that the token lists, such as the one on this machine. */
   readonly addresses: readonly string[];

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
+import { chooseTls } from "../choose-tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { Launch } from "../files/launch.ts";
 import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
@@ -20,7 +21,7 @@ const SYSTEM_FOLDER = "/etc/ssl/certs";
 export async function askTokenAsMember(
   config: NodeConfig,
   launch: Launch,
-  { tls, timeoutMs }: DiagnoseOptions,
+  { tls, serviceTls, timeoutMs }: DiagnoseOptions,
 ): ReturnType<typeof askToken> {
   const { discovery, discoveryProxy, discoveryTls } = config;
   const { site, environment, program, origin } = launch;
@@ -41,6 +42,6 @@ export async function askTokenAsMember(
   const seesAllAuthorities =
     site.localPath("/") === "/" && (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
   if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
-  const facts = await ask(tls);
+  const facts = await ask(chooseTls(serviceTls, tls));
   return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;
 }

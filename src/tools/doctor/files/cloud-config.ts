@@ -1,4 +1,5 @@
 /** Finds members in a cloud-config: CoreOS's `etcd2` section and units, `write_files`, and `runcmd`. */
+
 import { gunzipSync } from "node:zlib";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { messageOf } from "#lib/errors.ts";
@@ -6,6 +7,7 @@ import { variableName } from "#lib/flags/flags.ts";
 import { error } from "../finding.ts";
 import { embeddedFiles, FILE_BYTES_MAX } from "./file-tree.ts";
 import { HERE, invocationOf, type Launch, notUnderstood, SAMPLE_ADDRESS } from "./launch.ts";
+import { addPackagedUnit } from "./packaged-unit.ts";
 import { launchOfSettings } from "./settings-file.ts";
 import { launchOfUnit } from "./unit.ts";
 import { loadUnit, MEMBER_UNIT, UNIT_FOLDERS } from "./unit-file.ts";
@@ -24,7 +26,7 @@ export function readCloudConfig(path: string, text: string): readonly Launch[] {
       OWN_NAME.test(all) ? SAMPLE_ADDRESS : unknownValue(`cloud-init fills in ${all}`),
     ),
   );
-  const embedded = filesOf(document);
+  const embedded = addPackagedUnit(filesOf(document));
   const isTemplate = text.search(PLACEHOLDER) !== -1 || /%[Hlm]/.test(text);
   const header = /^(?:## *template: *jinja\s+)?#cloud-config\s/.test(text)
     ? []
@@ -55,7 +57,7 @@ function launchesOf(document: unknown, embedded: ReadonlyMap<string, string>): r
   if (units.length > 0) return units.map((unit) => launchOfUnit(unit, files));
   const commands = listAt(document, "runcmd").flatMap((command) => {
     if (typeof command !== "string") return invocationOf(textsAt(command), {}) ?? [];
-    return /^\S*(?:etcd|quorate (?:node|join)) /.test(command)
+    return /^(?:\w+=\S* +)*\S*(?:etcd|quorate (?:node|join))(?: |$)/.test(command)
       ? (invocationOf(["sh", "-c", command.replace(/\s*&\s*$/, "")], {}) ?? [])
       : [];
   });

@@ -133,9 +133,9 @@ export function invocationOf(command: readonly string[], environment: Environmen
   );
 }
 
-/** `quorate join` takes a program of any name for etcd. */
+/** `quorate join` takes a program of any name for etcd, and by default the one on the PATH. */
 function wrappedBy(joinArgv: readonly string[], environment: Environment): Invocation {
-  const command = joinArgv.includes("--") ? joinArgv.slice(joinArgv.indexOf("--") + 1) : [];
+  const command = joinArgv.includes("--") ? joinArgv.slice(joinArgv.indexOf("--") + 1) : ["etcd"];
   return {
     program: "etcd",
     argv: command.slice(1),

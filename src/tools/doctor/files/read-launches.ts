@@ -41,6 +41,8 @@ export function readLaunches(
   if (reader !== undefined) return [launchOfUnit(reader, localFiles)];
   const documents = isEnvironmentFile(text) ? [] : readDocuments(text);
   const [first] = documents;
+  if (valueAt(first, "kind") === "Kustomization")
+    throw notUnderstood("it is a kustomization; save the output of `kubectl kustomize`, and check that file");
   if (valueAt(first, "kind") !== undefined)
     return some(readManifests(path, documents), "Kubernetes manifest");
   if (entriesOf(valueAt(first, "services")).length > 0)

@@ -1,8 +1,14 @@
-/** Recognises the files that hold only settings: `ETCD_` variables, or etcd's own YAML. */
+/** Recognises the files that hold only settings: a join URL, `ETCD_` variables, or etcd's own YAML. */
+
 import { FILE_KEYS } from "#etcd/config/node-file.ts";
+import { MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
+import { embeddedFiles } from "./file-tree.ts";
 import { HERE, type Launch } from "./launch.ts";
+import { addPackagedUnit, PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
+import { launchOfUnit } from "./unit.ts";
+import { loadUnit, UNIT_FOLDERS } from "./unit-file.ts";
 import { entriesOf, readDocuments } from "./yaml-values.ts";
 
 /** Matches a text whose first line, after comments and headings, assigns a variable. */
@@ -20,6 +26,10 @@ export function launchOfSettings(path: string, text: string): Launch | undefined
     findings: [],
   };
   if (isEnvironmentFile(text)) {
+    if (/^\s*(?:export\s+)?QUORATE_JOIN_URL=/m.test(text)) {
+      const files = embeddedFiles(addPackagedUnit(new Map([[MEMBER_ENV_FILE, text]])));
+      return { ...launchOfUnit(loadUnit(PACKAGED_UNIT_NAME, UNIT_FOLDERS, files), files), origin: path };
+    }
     if (!/^\s*(?:export\s+)?ETCD_/m.test(text)) return undefined;
     const { variables: environment, findings } = readEnvironmentFile(path, text, false);
     const flags = Object.keys(environment)

@@ -14,6 +14,7 @@ import {
   type SystemAccount,
   withoutHelpers,
 } from "./launch.ts";
+import { PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
 import { systemdWords } from "./words.ts";
@@ -64,7 +65,14 @@ const missing = ({ name }: Unit, path: string): Finding =>
     `create it, or correct the path with \`systemctl edit --full ${name}\``,
   );
 
-function* judgeCommands({ name, directives, isComplete }: Unit): Generator<Finding> {
+/** The packaged unit's own commands, which begin with `-+`, can neither fail the start nor change a setting. */
+function hasPreparation({ name, directives }: Unit): boolean {
+  const commands = directives.get("ExecStartPre") ?? [];
+  return commands.some((line) => name !== PACKAGED_UNIT_NAME || !line.startsWith("-+"));
+}
+
+function* judgeCommands(unit: Unit): Generator<Finding> {
+  const { name, directives, isComplete } = unit;
   const count = directives.get("ExecStart")?.length ?? (isComplete ? 0 : 1);
   if (count !== 1 && directives.get("Type")?.at(-1) !== "oneshot") {
     yield error(
@@ -73,7 +81,7 @@ function* judgeCommands({ name, directives, isComplete }: Unit): Generator<Findi
       `to replace the command in a drop-in, write an empty ExecStart= and then the new one; check with \`systemd-analyze verify ${name}\``,
     );
   }
-  if (directives.get("ExecStartPre")?.[0] !== undefined)
+  if (hasPreparation(unit))
     yield unchecked(
       "unit_prepares",
       "doctor does not run ExecStartPre= commands, which may fail or change files",
@@ -132,7 +140,7 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
     const paths = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
     for (const path of paths) {
       const text = files.read(path);
-      if (text === undefined && (files !== localFiles || valuesOf(unit, "ExecStartPre").length > 0))
+      if (text === undefined && (files !== localFiles || hasPreparation(unit)))
         variables.set(
           ANY_VARIABLE,
           unknownValue(`${unit.name} reads ${path}, which may exist when it starts`),

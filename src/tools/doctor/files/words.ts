@@ -50,7 +50,7 @@ export function shellCommand(script: string, variables: Environment): readonly s
       unknownValue(`the shell expands ${all}`),
     )
     .trim();
-  // A "#" inside a word, as in a join URL, starts no comment.
+  // A "#" inside a word starts no comment.
   return /[\n;&|<>`(]|(?<!\S)#|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
 }
 

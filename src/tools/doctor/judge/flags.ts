@@ -12,15 +12,25 @@ export interface FlagsInput {
   readonly config: NodeConfig;
   /** A member with a log ignores `--initial-cluster`. */
   readonly hasLog: boolean;
+  readonly hasJoinUrl: boolean;
   readonly isProxy: boolean;
   readonly certificates: readonly OwnCertificate[];
   readonly now: Date;
 }
 
-export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsInput): ReportSection {
+export function judgeFlags({
+  config,
+  hasLog,
+  hasJoinUrl,
+  isProxy,
+  certificates,
+  now,
+}: FlagsInput): ReportSection {
   const members = hasLog ? [] : listedMembers(config.initialCluster);
   const isJoining = config.initialClusterState === "existing";
-  const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
+  const firstStart = hasJoinUrl
+    ? "founds or joins the cluster of its join URL"
+    : `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
   return {
     name: "flags",
     seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "uses its existing data" : firstStart}`,

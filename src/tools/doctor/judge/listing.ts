@@ -20,7 +20,7 @@ export interface ListedMember extends Pick<Member, "name" | "peerUrls"> {
   readonly isLearner?: boolean;
 }
 
-export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$JOIN_URL" --endpoints CLIENT_URL`';
+export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints CLIENT_URL`';
 const ADOPT =
   "an open token and its DNS records keep the founders; for a token that follows the cluster, run `quorate adopt --endpoints CLIENT_URL`";
 
@@ -90,7 +90,7 @@ const tcp = (urls: readonly string[]): string =>
 function* judgeVoters(members: readonly Member[], size: number): Generator<Finding> {
   const voters = votersOf({ members }).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
-  const resize = `run \`quorate token resize "$JOIN_URL" ${voters}\``;
+  const resize = `run \`quorate token resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
   const missing = size - voters - learners.length;
   if (missing > 0)

@@ -122,7 +122,7 @@ function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
     ],
     wantsCertificate: [
       "peer_certificate",
-      "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --cert and --key for doctor",
+      "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --peer-cacert, --peer-cert and --peer-key for doctor",
     ],
     unresponsive: [
       "peer_mute",

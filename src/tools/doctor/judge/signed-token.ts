@@ -76,7 +76,7 @@ export function judgeMajority(
   );
   if (gone.length * 2 <= peers.length) return [];
   const remedy = hasReported
-    ? 'run `quorate recover --discovery "$JOIN_URL"`'
+    ? "run `quorate recover`"
     : "get a new join URL with `quorate new --signed`, because the cluster has never reported";
   return [
     error(

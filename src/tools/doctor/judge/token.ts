@@ -47,7 +47,7 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>
   noTls: ["the discovery service serves http, not https", "use the http:// discovery URL on all members"],
   wantsCertificate: [
     "the discovery service requires a client certificate from a CA that it trusts",
-    "pass --cert and --key to `quorate doctor URL`, or --discovery-cert and --discovery-key with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
+    "pass --discovery-cert and --discovery-key to quorate, or to etcd with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
   ],
   memberAuthority: [
     "the member does not trust the CA of the discovery service",
@@ -55,7 +55,7 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>
   ],
   authority: [
     "the certificate of the discovery service is signed by an untrusted CA",
-    "name the CA's file: SSL_CERT_FILE for `etcd --discovery`, --discovery-cacert with --discovery-token, or --cacert for `quorate doctor URL`",
+    "name the CA's file: SSL_CERT_FILE for `etcd --discovery`, or --discovery-cacert for quorate and with --discovery-token",
   ],
 };
 

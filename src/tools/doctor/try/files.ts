@@ -3,6 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { deriveClientTls } from "#agent/operator/derived-client-tls.ts";
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { warnOfIgnoredTls } from "#node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
@@ -10,6 +11,7 @@ import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "../node-messages.ts";
@@ -56,8 +58,19 @@ export function withLocalPaths(config: NodeConfig, { localPath }: LaunchSite): N
   };
 }
 
+/** The sides whose files the agent writes at each start, so that they need not exist yet. */
+interface DerivedSides {
+  readonly peer?: boolean;
+  readonly client?: boolean;
+  readonly key?: TokenKey | undefined;
+}
+
 /** @param given The settings with the member's own paths. */
-export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<OpenedFiles> {
+export async function tryFiles(
+  given: NodeConfig,
+  site: LaunchSite,
+  derived: DerivedSides,
+): Promise<OpenedFiles> {
   const config = withLocalPaths(given, site);
   const findings = [...tryOtherFiles(given, site)];
   const certificates: OwnCertificate[] = [];
@@ -70,6 +83,8 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
       { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth },
       logger,
     );
+    if (derived[side])
+      return derived.key === undefined ? openTlsFiles(NO_TLS) : deriveClientTls(derived.key, `${side} CA`);
     // Opening this side would write a certificate.
     if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_TLS, true);
     const hidden = TLS_FILES.map((key) => flags[key]).filter(

@@ -10,25 +10,31 @@ import type { Launch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
 import { serviceTlsOf } from "../read-wrapper.ts";
+import { withLocalPaths } from "./files.ts";
 
 const IF_IT_FAILS = "see `quorate docs cluster/replace if-it-fails`";
 
-/** @param config Has the paths on this machine. */
+/** Translates the member's paths to those on this machine. */
+export function toLocalCommand(join: JoinCommand, launch: Launch): JoinCommand {
+  const local = (path: string): string => path && (launch.site.localPath(path) ?? path);
+  const config = withLocalPaths(join.config, launch.site);
+  const { credentials: given, token } = join.settings;
+  const settings: AgentSettings = {
+    ...join.settings,
+    member: toMemberSettings(config),
+    credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
+    token: { ...token, secretFile: local(token.secretFile), tls: serviceTlsOf(config, launch) },
+  };
+  return { ...join, config, settings };
+}
+
 export async function tryJoiner(
   join: JoinCommand,
   config: NodeConfig,
   launch: Launch,
 ): Promise<ReportSection> {
-  const local = (path: string): string => path && (launch.site.localPath(path) ?? path);
   try {
-    const { credentials: given, token } = join.settings;
-    const settings: AgentSettings = {
-      ...join.settings,
-      member: toMemberSettings(config),
-      credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
-      token: { ...token, secretFile: local(token.secretFile), tls: serviceTlsOf(config, launch) },
-    };
-    const explanation = await explainJoin({ ...join, settings }, silentLogger);
+    const explanation = await explainJoin(toLocalCommand(join, launch), silentLogger);
     return {
       name: "join",
       seen: explanation.lines.slice(1).join("; "),

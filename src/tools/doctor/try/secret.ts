@@ -1,41 +1,44 @@
-/** Checks that a secret belongs to its token. No finding quotes it. */
+/** Reads a join URL. No finding quotes it. */
 
 import { accessSync, constants } from "node:fs";
 import type { TokenSettings } from "#agent/member/agent-settings.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
-import { secretFrom } from "#client/signed/secret-from.ts";
+import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { codeOf } from "#lib/errors.ts";
-import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { Launch } from "../files/launch.ts";
 import { errorFrom, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
 
 export interface TriedSecret {
-  /** Absent unless the secret is right. */
+  /** The token's page. Empty without a key. */
+  readonly url: string;
+  /** Absent if the join URL is damaged or unreadable. */
   readonly key?: TokenKey | undefined;
   readonly findings: readonly Finding[];
 }
 
-/** @param secret Called only if the URL has no secret of its own. */
-export function trySecret(joinUrl: string, secret: () => string | undefined): TriedSecret {
+/** @param previous The join URL that is being replaced. */
+export function trySecret(readText: () => string, previous: string | undefined): TriedSecret {
   try {
-    const { key } = readJoinUrl(joinUrl, joinUrl.includes("#") ? undefined : secret());
-    return { key, findings: [] };
+    return { ...requireJoinUrl(readText(), previous), findings: [] };
   } catch (failure) {
-    return { findings: [errorFrom("token_secret", expectedFailure(failure))] };
+    return { url: "", findings: [errorFrom("token_secret", expectedFailure(failure))] };
   }
 }
 
 /** The settings have the member's own paths. */
-export function tryMemberSecret({ url, secret, secretFile }: TokenSettings, { site }: Launch): TriedSecret {
-  const text = secret ?? site.embedded?.get(secretFile);
-  if (text !== undefined || secretFile === "")
-    return trySecret(url, () => secretFrom("", { [SECRET_VARIABLE]: text }));
+export function tryMemberSecret(
+  { joinUrl, previousJoinUrl, secretFile }: TokenSettings,
+  { site }: Launch,
+): TriedSecret {
+  const text = joinUrl ?? site.embedded?.get(secretFile);
+  if (text !== undefined) return trySecret(() => text, previousJoinUrl);
   const path = site.localPath(secretFile);
-  if (path !== undefined && !isHidden(path)) return trySecret(url, () => secretFrom(path));
+  if (path !== undefined && !isHidden(path)) return trySecret(() => readSecretFile(path), previousJoinUrl);
   const fix = "run doctor with sudo where the member runs, or run `quorate doctor JOIN_URL`";
   return {
+    url: "",
     findings: [unchecked("secret_not_visible", `doctor cannot read the secret in ${secretFile}`, fix)],
   };
 }

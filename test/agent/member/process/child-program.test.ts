@@ -21,7 +21,7 @@ async function startWrapped() {
   mkdirSync(folder);
   writeFileSync(script, '#!/bin/sh\nsleep 600 &\necho $! > "$0.pid"\nwait\n', { mode: 0o755 });
   const launch = { argv: [script, "--data-dir", dataDir], environment: { PATH: process.env["PATH"] } };
-  const etcd = new EtcdCommand(launch, "http://service/token");
+  const etcd = new EtcdCommand(launch, { discovery: "http://service/token" });
   const program = new ChildProgram(readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {}), silentLogger);
   const member = await program.start({});
   const inner = await eventually("the script has started its program", async () =>

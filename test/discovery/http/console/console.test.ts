@@ -201,8 +201,9 @@ test("a search turns a token, its URL and its DNS name into the hash, and drops 
   const { create, post, text } = await open();
   const token = (await create("payments")).slice(1) as Token;
   const target = async (search: string) => (await post("list", { search })).headers.get("location");
-  for (const search of [token, `${ORIGIN}/${token}#secret`, `${hashedLabelOf(token)}.discovery.internal`])
+  for (const search of [token, `${ORIGIN}/${token}#members`, `${hashedLabelOf(token)}.discovery.internal`])
     expect(await target(search)).toBe(`../admin/list?search=${tokenHash(token)}`);
+  expect(await target(`quorate://${"5e".repeat(32)}@example.com`)).not.toContain("5e5e");
   expect(await target("_etcd/registry/x")).toContain(tokenHash("_etcd/registry/x" as Token));
   const page = await text(`list?search=${tokenHash(token)}`);
   expect([page.includes("payments</a>"), page.includes(token)]).toEqual([true, false]);

@@ -91,7 +91,7 @@ test("a signed token answers under its SRV name and no other, and confd finds HT
   const service = await Quorate.start(lab, { dns: `127.0.0.1:${port}` });
   const ask = (name: string): Promise<string> => lab.ok(binary, ["@127.0.0.1", "-p", port, "SRV", name]);
   const args = ["new", "--server", service.url, "--signed", "--size=1", "--srv-name=blue"];
-  const [signed = ""] = /^http\S+?(?=#)/m.exec(await lab.ok(QUORATE, args)) ?? [];
+  const [signed = ""] = /^quorate\+http:\S+/m.exec(await lab.ok(QUORATE, args)) ?? [];
   const domain = await service.domain(signed);
   expect(await ask(`_etcd-server-ssl-blue._tcp.${domain}`)).toContain("status: NOERROR");
   expect(await ask(`_etcd-server-ssl-green._tcp.${domain}`)).toContain("status: NXDOMAIN");

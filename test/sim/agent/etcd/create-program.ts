@@ -5,6 +5,7 @@ import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkFounder } from "../checkers/founding-is-safe.ts";
 import { checkStart } from "../checkers/frozen-stays-down.ts";
+import { checkProtectionKept } from "../checkers/protection-is-kept.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
 import { Cluster, createData, type Data } from "./cluster.ts";
@@ -20,8 +21,21 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       await process.sleep(200, signal);
       if (host.has("brokenProgram")) throw new EnvironmentError("job_failed", "cannot run etcd");
     },
+    holdPeerPorts(work) {
+      if (process.isAlive) host.portHolder = process;
+      return work().finally(() => {
+        if (host.portHolder === process) host.portHolder = undefined;
+      });
+    },
+    findProxyVariable: () => (host.has("proxied") ? "HTTP_PROXY" : undefined),
     async start({ initial }) {
+      world.check(
+        host.portHolder !== process,
+        "port-is-free",
+        `the agent of ${host.name} holds the peer port`,
+      );
       if (process.isAlive) checkStart(host, initial !== undefined);
+      if (process.isAlive && initial?.type === "existing") checkProtectionKept(host);
       const founded = initial?.type === "new" && process.isAlive ? found(host, initial.cluster) : undefined;
       const freezes = countFreezes(host);
       await process.sleep(world.random.between(5, 100));

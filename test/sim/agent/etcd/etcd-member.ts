@@ -189,7 +189,7 @@ export class EtcdMember implements MemberProcess {
 
   #publish({ id, host }: EtcdMember): void {
     this.#append(
-      changeMember(this.data.last, id, { name: host.name, clientUrls: [`http://${host.address}:2379`] }),
+      changeMember(this.data.last, id, { name: host.name, clientUrls: [`https://${host.address}:2379`] }),
     );
   }
 

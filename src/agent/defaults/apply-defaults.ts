@@ -1,0 +1,56 @@
+/** Adds the defaults to a command, after which the rest of the agent treats them like an operator's own settings. */
+import { UsageError } from "#lib/errors.ts";
+import { type MemberSettings, toMemberSettings } from "../member/agent-settings.ts";
+import type { Credentials } from "../member/cluster-access.ts";
+import type { JoinCommand } from "../member/read-join-command.ts";
+import { chooseSettings } from "./default-settings.ts";
+import { getTlsPaths, type TlsPaths } from "./tls-paths.ts";
+
+export interface MachineChoices {
+  readonly name: string;
+  readonly address: string;
+  readonly tlsFolder: string;
+}
+
+/** @throws UsageError */
+export function applyDefaults(
+  command: JoinCommand,
+  { name, address, tlsFolder }: MachineChoices,
+): JoinCommand {
+  const paths = getTlsPaths(tlsFolder);
+  const placement = { address, isExclusive: command.address !== "" };
+  const { settings, derivedTls } = chooseSettings(command.etcd, placement, paths);
+  // etcd would name the directory after the member, and so lose its data when the host name changes.
+  const etcd = command.etcd.supply({ ...settings, name, "data-dir": command.config.dataDir });
+  const { discovery, discoveryTls, nameServers, logFormat = "auto" } = command.config;
+  const config = { ...etcd.config, discovery, discoveryTls, nameServers, logFormat };
+  const member = { ...toMemberSettings(config), derivedTls };
+  if (command.fallsBackToProxy) rejectOpenProxy(member);
+  const given = command.settings.credentials;
+  const credentials = derivedTls.client ? toRootCredentials(given, member, paths) : given;
+  return { ...command, etcd, config, settings: { ...command.settings, member, credentials } };
+}
+
+/** The shell may have an application's `ETCDCTL_` variables, so a user counts only if the member ignores common names. */
+function toRootCredentials(given: Credentials, { clientTls }: MemberSettings, paths: TlsPaths): Credentials {
+  return {
+    ...given,
+    ...(clientTls.clientCertAuth && { user: "", password: "" }),
+    cacert: paths.clientCa,
+    cert: paths.root,
+    key: paths.root,
+    insecureSkipTlsVerify: false,
+  };
+}
+
+/** A proxy presents its own certificate to the members, on behalf of everybody whom it lets in. */
+function rejectOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls }: MemberSettings): void {
+  const plain = [...listenClientUrls, ...listenClientHttpUrls].find(({ scheme }) => scheme === "http");
+  if (derivedTls.client && plain !== undefined)
+    throw new UsageError(
+      `as a proxy, this machine would lend its certificate to everybody who reaches ${plain.text}`,
+      {
+        advice: "remove that URL, or use --discovery-fallback wait instead of a proxy",
+      },
+    );
+}

@@ -1,0 +1,134 @@
+/** Issues a machine's certificates at its start, and again when its addresses or its token's domain change. */
+import { isDeepStrictEqual } from "node:util";
+import { isExpected } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentSettings, TokenSettings } from "../member/agent-settings.ts";
+import { clockUntil } from "../support/clock-until.ts";
+import { findTokenKey, readTokenKey, toPreviousSettings } from "../token/open-token.ts";
+import { askService } from "./ask-service.ts";
+import { CertificateFiles } from "./certificate-files.ts";
+import { type CertificateHosts, listCertificateHosts } from "./certificate-hosts.ts";
+import { type DefaultsRecord, writeDefaultsRecord } from "./defaults-record.ts";
+import type { StartContext } from "./find-address.ts";
+import { listLocalAddresses } from "./local-network.ts";
+
+const ROUND_MS = 5000;
+/** The pause between two questions for the domain. It doubles while the service fails, and is longest after an answer. */
+const DOMAIN_MS = { min: 5000, max: 600_000 };
+/** A token keeps its earlier names, which applications may still use. Beyond this number, the oldest is dropped. */
+const DOMAINS_MAX = 4;
+
+export class CertificateKeeper {
+  readonly #settings: AgentSettings;
+  readonly #files: CertificateFiles;
+  readonly #context: StartContext;
+  #record: DefaultsRecord;
+  #key: TokenKey | undefined;
+  #issued: CertificateHosts | undefined;
+  #isFailing = false;
+  #domainDueMs = 0;
+  #domainRetryMs = DOMAIN_MS.min;
+
+  /** @param record This start's name and address, with the last start's token and domains. */
+  constructor(settings: AgentSettings, folder: string, record: DefaultsRecord, context: StartContext) {
+    this.#settings = settings;
+    this.#files = new CertificateFiles(folder, settings.member.derivedTls);
+    this.#record = record;
+    this.#context = context;
+  }
+
+  /**
+   * Resolves once the files exist, and keeps them current until the signal aborts.
+   * @param hasData Such a member does not wait for the service, and makes do with the last start's files.
+   * @throws EnvironmentError data_dir, or the errors of `readTokenKey`.
+   */
+  async start(hasData: boolean): Promise<void> {
+    if (!hasData) await this.#learnDomain();
+    await (hasData && this.#canUseLastFiles() ? this.#tryToUpdate() : this.#update());
+    const { logger, signal } = this.#context;
+    this.#watch().catch((error: unknown) => {
+      if (!signal.aborted) logBug(logger, "keep the certificates current", error);
+    });
+  }
+
+  /** etcd reads its CAs only once. With other secrets' files, it would go on trusting a secret that was taken away. */
+  #canUseLastFiles(): boolean {
+    const key = findTokenKey(this.#settings.token);
+    return this.#files.isComplete && (key === undefined || this.#files.areFrom(key));
+  }
+
+  async #watch(): Promise<never> {
+    const clock = clockUntil(this.#context.signal);
+    for (;;) {
+      if (performance.now() >= this.#domainDueMs) await this.#learnDomain();
+      await this.#tryToUpdate();
+      await clock.sleep(ROUND_MS);
+    }
+  }
+
+  /** A service that fails, or that names no valid domain, cannot take the known one away. */
+  async #learnDomain(): Promise<void> {
+    if (!this.#settings.member.derivedTls.client) return;
+    const { token } = this.#settings;
+    const tokens = [token, toPreviousSettings(token)].filter((each) => each !== undefined);
+    const answers = await Promise.all(tokens.map((each) => this.#askForDomains(each)));
+    this.#domainDueMs = performance.now() + (answers.includes(false) ? this.#domainRetryMs : DOMAIN_MS.max);
+    this.#domainRetryMs = Math.min(2 * this.#domainRetryMs, DOMAIN_MS.max);
+  }
+
+  /** @returns whether the service has answered. */
+  async #askForDomains(token: TokenSettings): Promise<boolean> {
+    const learnt = await askService(token, this.#context.signal, (opened) => opened.readDomains());
+    if (learnt === undefined || token.name === undefined) return false;
+    const { domains } = this.#record;
+    const earlier = domains[token.name]?.filter((domain) => !learnt.includes(domain)) ?? [];
+    const kept = [...learnt, ...earlier].slice(0, DOMAINS_MAX);
+    this.#record = { ...this.#record, domains: { ...domains, [token.name]: kept } };
+    return true;
+  }
+
+  async #tryToUpdate(): Promise<void> {
+    try {
+      await this.#update();
+      this.#isFailing = false;
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      if (!this.#isFailing)
+        this.#context.logger.warn("cannot issue new certificates, so the last ones stay in use", { error });
+      this.#isFailing = true;
+    }
+  }
+
+  async #update(): Promise<void> {
+    const { member, token } = this.#settings;
+    // etcd reads its CAs only once, so the secret must not change while it runs.
+    this.#key ??= readTokenKey(token);
+    const key = this.#key;
+    const domains = selectDomains(this.#record.domains, key);
+    const addresses = listLocalAddresses().map((each) => each.address);
+    const hosts = listCertificateHosts(
+      member,
+      [this.#record.address, ...addresses],
+      Object.values(domains).flat(),
+    );
+    if (isDeepStrictEqual(hosts, this.#issued) && this.#files.isComplete) return;
+    await this.#files.write(key, hosts);
+    await writeDefaultsRecord(member.dataDir, { ...this.#record, token: key.token, domains });
+    if (this.#issued !== undefined)
+      this.#context.logger.info("issued new certificates", { hosts: hosts.server });
+    this.#issued = hosts;
+    const { address, device } = this.#record;
+    if (device !== "" && !addresses.includes(address))
+      this.#context.logger.warn(
+        "this machine does not have the member's address now; if it has moved, restart `quorate join`",
+        { address },
+      );
+  }
+}
+
+/** While the secret is being replaced, applications use both tokens' names. */
+function selectDomains(known: DefaultsRecord["domains"], key: TokenKey): DefaultsRecord["domains"] {
+  const tokens = new Set([key.token, key.previous?.token]);
+  return Object.fromEntries(Object.entries(known).filter(([token]) => tokens.has(token)));
+}

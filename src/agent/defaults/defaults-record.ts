@@ -1,0 +1,38 @@
+/** What a machine chose at its last start, so that the next start chooses the same without asking anybody. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import * as v from "valibot";
+import { writeFileDurably } from "#lib/files/write-file.ts";
+import { agentFolder } from "../member/agent-folder.ts";
+
+const DEFAULTS_RECORD = v.object({
+  name: v.string(),
+  address: v.string(),
+  device: v.string(),
+  /** The token whose secret has issued the certificates. */
+  token: v.string(),
+  /** The DNS names of that token, and of the previous one while the secret is being replaced. */
+  domains: v.record(v.string(), v.array(v.string())),
+});
+
+export type DefaultsRecord = v.InferOutput<typeof DEFAULTS_RECORD>;
+
+/** @returns undefined if the file is missing or damaged. The member's data then tells its name and address. */
+export function readDefaultsRecord(dataDir: string): DefaultsRecord | undefined {
+  try {
+    return v.parse(DEFAULTS_RECORD, JSON.parse(readFileSync(getRecordPath(dataDir), "utf8")));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Leaves the disk alone if nothing has changed. @throws EnvironmentError */
+export async function writeDefaultsRecord(dataDir: string, record: DefaultsRecord): Promise<void> {
+  if (isDeepStrictEqual(record, readDefaultsRecord(dataDir))) return;
+  await writeFileDurably(getRecordPath(dataDir), 0o600, [Buffer.from(`${JSON.stringify(record)}\n`)]);
+}
+
+function getRecordPath(dataDir: string): string {
+  return join(agentFolder(dataDir), "defaults.json");
+}

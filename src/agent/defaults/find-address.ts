@@ -1,0 +1,68 @@
+/** Collects the facts for the choice of an address, and waits while the network is coming up. */
+import { EnvironmentError, formatProblem } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import { clockUntil } from "../support/clock-until.ts";
+import { waitLog } from "../support/wait-log.ts";
+import { type AddressChoice, type AddressFacts, chooseAddress } from "./choose-address.ts";
+import { findDefaultSource, findSourceAddress, findUnlisted, listLocalAddresses } from "./local-network.ts";
+
+/** After this time, a machine makes do with what it has. It only keeps waiting if it has no address at all. */
+const PATIENCE_MS = 30_000;
+const POLL_MS = 1000;
+/** No more routes are looked up. */
+const PEERS_MAX = 16;
+
+export interface AddressQuery extends Pick<AddressFacts, "wanted" | "last"> {
+  /** Returns the peer URLs of the cluster's machines, or undefined if they are unknown so far. */
+  readonly readPeerUrls: () => Promise<readonly string[] | undefined>;
+}
+
+export interface StartContext {
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  /** A dry run does not wait, and leaves the data directory alone. */
+  readonly isDry: boolean;
+}
+
+/** @throws EnvironmentError no_address, UsageError, or the signal's reason. */
+export async function findAddress(
+  query: AddressQuery,
+  { logger, signal, isDry }: StartContext,
+): Promise<Extract<AddressChoice, { type: "use" }>> {
+  const clock = clockUntil(signal);
+  const logWait = waitLog(logger, clock.now, "waiting to choose this machine's address");
+  const deadline = clock.now() + PATIENCE_MS;
+  for (;;) {
+    const choice = chooseAddress(await collectFacts(query, !isDry && clock.now() < deadline));
+    if (choice.type === "use") return choice;
+    if (choice.type === "reject" || isDry)
+      throw new EnvironmentError("no_address", choice.problem, { advice: choice.advice });
+    logWait(formatProblem(choice));
+    await clock.sleep(POLL_MS);
+  }
+}
+
+async function collectFacts(
+  { wanted, last, readPeerUrls }: AddressQuery,
+  isEarly: boolean,
+): Promise<AddressFacts> {
+  const needsRoutes = wanted === "" && (last === undefined || !isEarly);
+  const peerUrls = needsRoutes ? await readPeerUrls() : undefined;
+  const towardsCluster = peerUrls && (await findSources(peerUrls));
+  const ofDefaultRoute = await findDefaultSource();
+  const listed = listLocalAddresses();
+  const named = new Set([wanted, last?.address ?? "", ofDefaultRoute ?? "", ...(towardsCluster ?? [])]);
+  for (const { address } of listed) named.delete(address);
+  const unlisted = await Promise.all([...named].map(findUnlisted));
+  const local = [...listed, ...unlisted.filter((each) => each !== undefined)];
+  return { wanted, local, last, towardsCluster, ofDefaultRoute, isEarly };
+}
+
+/** @returns undefined if the cluster has machines, but there is no route to any of them. */
+async function findSources(peerUrls: readonly string[]): Promise<readonly string[] | undefined> {
+  const hosts = peerUrls.flatMap((url) => dialTarget(url)?.host || []).slice(0, PEERS_MAX);
+  const sources = await Promise.all(hosts.map(findSourceAddress));
+  const found = sources.filter((source) => source !== undefined);
+  return hosts.length > 0 && found.length === 0 ? undefined : found;
+}

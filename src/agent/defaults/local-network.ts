@@ -1,0 +1,87 @@
+/** Asks the kernel for this machine's addresses and routes. It sends no packet. */
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { isIP, SocketAddress } from "node:net";
+import { networkInterfaces } from "node:os";
+import type { LocalAddress } from "./choose-address.ts";
+
+/** These are reserved for documentation (RFC 5737, RFC 9637), so only a default route leads to them. */
+const FAR_AWAY = { ipv4: "203.0.113.254", ipv6: "3fff:fff::1" };
+const DISCARD_PORT = 9;
+const LOOKUP_MS = 2000;
+/** Source: Linux `include/uapi/linux/if_addr.h`. */
+const IFA_F = { temporary: 0x01, deprecated: 0x20, tentative: 0x40 };
+
+/** Leaves out link-local IPv6 addresses, which need a zone, and those that cannot be bound yet. */
+export function listLocalAddresses(): readonly LocalAddress[] {
+  const allFlags = readIpv6Flags();
+  return Object.entries(readInterfaces()).flatMap(([device, addresses = []]) =>
+    addresses.flatMap(({ address, scopeid }) => {
+      const flags = allFlags.get(address) ?? 0;
+      if (scopeid || (flags & IFA_F.tentative) !== 0) return [];
+      const isTemporary = (flags & (IFA_F.temporary | IFA_F.deprecated)) !== 0;
+      return { address, device, isTemporary, isLoopback: address === "::1" || address.startsWith("127.") };
+    }),
+  );
+}
+
+/** Finds an address that works although no running interface lists it, such as 127.0.0.2 on Linux. */
+export async function findUnlisted(address: string): Promise<LocalAddress | undefined> {
+  if (isIP(address) === 0 || address.includes("%")) return undefined;
+  const source = await findSourceAddress(address);
+  const isLoopback = address.startsWith("127.") && source !== undefined;
+  return isLoopback || source === address ? { address, device: "", isLoopback } : undefined;
+}
+
+/** @param host An address or a name. @returns undefined if there is no route. */
+export async function findSourceAddress(host: string): Promise<string | undefined> {
+  const family = isIP(host);
+  if (family !== 0) return connect(family === 4 ? "udp4" : "udp6", host);
+  return (await connect("udp4", host)) ?? connect("udp6", host);
+}
+
+export async function findDefaultSource(): Promise<string | undefined> {
+  return (await findSourceAddress(FAR_AWAY.ipv4)) ?? findSourceAddress(FAR_AWAY.ipv6);
+}
+
+async function connect(type: "udp4" | "udp6", host: string): Promise<string | undefined> {
+  const socket = createSocket(type);
+  try {
+    const connected = once(socket, "connect", { signal: AbortSignal.timeout(LOOKUP_MS) });
+    socket.connect(DISCARD_PORT, host);
+    await connected;
+    return socket.address().address;
+  } catch {
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}
+
+function readInterfaces(): ReturnType<typeof networkInterfaces> {
+  try {
+    return networkInterfaces();
+  } catch {
+    // A sandbox may deny the netlink socket.
+    return {};
+  }
+}
+
+function readIpv6Flags(): ReadonlyMap<string, number> {
+  try {
+    const rows = readFileSync("/proc/net/if_inet6", "utf8").matchAll(/^(\w{32}) \w+ \w+ \w+ (\w+)/gm);
+    return new Map(
+      [...rows].map(([, hex = "", flags = ""]) => {
+        const { address } = new SocketAddress({
+          address: hex.replaceAll(/.{4}(?!$)/g, "$&:"),
+          family: "ipv6",
+        });
+        return [address, Number.parseInt(flags, 16)];
+      }),
+    );
+  } catch {
+    // Only Linux with IPv6 has this file.
+    return new Map();
+  }
+}

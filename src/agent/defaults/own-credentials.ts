@@ -1,0 +1,67 @@
+/** Finds the agent's credentials for the member API among an operator's own certificates, in etcd's settings. */
+import type { X509Certificate } from "node:crypto";
+import { resolve } from "node:path";
+import type { TlsFlags } from "#etcd/config/node-config.ts";
+import { isExpected } from "#lib/errors.ts";
+import { certificatesIn, isSignedBy, type KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { readCertificateFile } from "#wire/pki/reloading.ts";
+import type { MemberSettings } from "../member/agent-settings.ts";
+import type { Credentials } from "../member/cluster-access.ts";
+import type { JoinCommand } from "../member/read-join-command.ts";
+
+/** RFC 5280 §4.2.1.12. */
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+
+/** Fills in only what the agent's own flags leave open. */
+export function withOwnCredentials(command: JoinCommand): JoinCommand {
+  const { member, credentials: given } = command.settings;
+  const credentials = {
+    ...given,
+    ...(given.cacert === "" && findTrust(member, given)),
+    ...(given.cert === "" && given.key === "" && findIdentity(member)),
+  };
+  return { ...command, settings: { ...command.settings, credentials } };
+}
+
+/** etcd's CAs verify its callers. Its own certificate may come from another CA, such as one that the system trusts. */
+function findTrust({ clientTls, peerTls }: MemberSettings, { user }: Credentials): Partial<Credentials> {
+  // Nobody can verify automatic certificates. Whether a password may go to them is for the operator to say.
+  if (clientTls.certFile === "")
+    return clientTls.autoTls && user === "" ? { insecureSkipTlsVerify: true } : {};
+  const caFile = [clientTls.trustedCaFile, peerTls.trustedCaFile].find((each) =>
+    isIssuedBy(clientTls.certFile, each),
+  );
+  return caFile === undefined ? {} : { cacert: resolve(caFile) };
+}
+
+/** A server's certificate is often not valid for clients, while a peer's must be. */
+function findIdentity({ clientTls, peerTls }: MemberSettings): Partial<Credentials> {
+  const found = [clientTls, peerTls]
+    .flatMap(listKeyPairs)
+    .find(({ certFile }) => isIssuedBy(certFile, clientTls.trustedCaFile) && isForClients(certFile));
+  return found === undefined ? {} : { cert: resolve(found.certFile), key: resolve(found.keyFile) };
+}
+
+function listKeyPairs(flags: TlsFlags): readonly KeyPairFiles[] {
+  return [{ certFile: flags.clientCertFile, keyFile: flags.clientKeyFile }, flags];
+}
+
+function isIssuedBy(certFile: string, caFile: string): boolean {
+  const authorities = readChain(caFile);
+  return readChain(certFile).some((each) => authorities.some((authority) => isSignedBy(each, authority)));
+}
+
+function isForClients(certFile: string): boolean {
+  const usages = readChain(certFile)[0]?.keyUsage;
+  return usages === undefined || usages.includes(CLIENT_AUTH);
+}
+
+function readChain(file: string): readonly X509Certificate[] {
+  try {
+    return file === "" ? [] : certificatesIn(file, readCertificateFile(file));
+  } catch (error) {
+    // The member says what is wrong with its files.
+    if (!isExpected(error)) throw error;
+    return [];
+  }
+}

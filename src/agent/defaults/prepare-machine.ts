@@ -1,0 +1,141 @@
+/** Completes the settings of a machine with a join URL, before anything else uses them. */
+
+import { globSync } from "node:fs";
+import { hostname } from "node:os";
+import { join, resolve } from "node:path";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { agentFolder } from "../member/agent-folder.ts";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { describeData } from "../member/data/read-data.ts";
+import type { JoinCommand } from "../member/read-join-command.ts";
+import { findTokenKey } from "../token/open-token.ts";
+import { applyDefaults } from "./apply-defaults.ts";
+import { askService } from "./ask-service.ts";
+import { CertificateKeeper } from "./certificate-keeper.ts";
+import { findGivenHost, listPeerUrls, wantsDefaults } from "./default-settings.ts";
+import { DryRunFiles } from "./dry-run-files.ts";
+import { findAddress, type StartContext } from "./find-address.ts";
+import { withOwnCredentials } from "./own-credentials.ts";
+import { type Past, readPast } from "./read-past.ts";
+
+export interface PreparedMachine {
+  readonly command: JoinCommand;
+  /** What was chosen, for the operator. Undefined if etcd's settings stay as they are. */
+  readonly chosen: Readonly<Record<string, string>> | undefined;
+  /**
+   * Creates the files that the command names, and keeps them current until the signal aborts. A real start must hold the
+   * agent's lock. A dry run's files are temporary, and the abort removes them. @throws RefusedError, EnvironmentError
+   */
+  readonly issue: () => Promise<void>;
+}
+
+/** Writes nothing to the data directory. @throws UsageError, EnvironmentError, or the signal's reason. */
+export async function prepareMachine(given: JoinCommand, context: StartContext): Promise<PreparedMachine> {
+  const { etcd, settings } = given;
+  if (!wantsDefaults(etcd)) return keepSettings(given, "etcd's settings have their own peer URLs");
+  const { dataDir } = settings.member;
+  const past = readPast(settings.member);
+  if (past.isPlain && listPeerUrls(etcd).length === 0) {
+    const reason = `the member in ${dataDir} has run without TLS so far`;
+    context.logger.warn("keeping etcd's own defaults, which are unencrypted", { reason });
+    return keepSettings(given, reason);
+  }
+  const { chosen, reason } = await locate(given, past, context);
+  const { address, device } = chosen;
+  const name = etcd.readSetting("name") || past.name || hostname();
+  const key = findTokenKey(settings.token);
+  warnOfMistakes(given, past, key, context.logger);
+
+  const folder = join(agentFolder(dataDir), "tls");
+  // With a damaged join URL, a dry run uses the last start's files, as the start would.
+  const temporary = context.isDry && key !== undefined ? new DryRunFiles(key, context.signal) : undefined;
+  const command = withOwnCredentials(
+    applyDefaults(given, { name, address, tlsFolder: temporary?.folder ?? folder }),
+  );
+  const record = { token: "", domains: {}, ...past.record, name, address, device };
+  return {
+    command,
+    chosen: { name, address: `${address}, because ${reason}`, ...describeSettings(command, folder) },
+    async issue() {
+      if (context.isDry) await temporary?.write(command.settings.member);
+      else await new CertificateKeeper(command.settings, folder, record, context).start(past.hasData);
+    },
+  };
+}
+
+function keepSettings(command: JoinCommand, reason: string): PreparedMachine {
+  if (command.address !== "")
+    throw new UsageError(`--address would have no effect, because ${reason}`, {
+      advice: "remove --address (QUORATE_ADDRESS), and put the address in etcd's URLs",
+    });
+  return { command: withOwnCredentials(command), chosen: undefined, issue: () => Promise.resolve() };
+}
+
+async function locate(
+  { etcd, settings, address: wanted }: JoinCommand,
+  past: Past,
+  context: StartContext,
+): ReturnType<typeof findAddress> {
+  const address = findGivenHost(etcd);
+  if (wanted === "" && address !== undefined)
+    return { type: "use", chosen: { address, device: "" }, reason: "it is in the peer URL" };
+  const readPeerUrls = async (): Promise<readonly string[] | undefined> =>
+    past.hasData ? listStoredPeers(settings) : askService(settings.token, context.signal, readReportedPeers);
+  return findAddress({ wanted, last: past.address, readPeerUrls }, context);
+}
+
+function listStoredPeers({ member }: AgentSettings): readonly string[] {
+  const { members = [], memberId } = describeData(member) ?? {};
+  return members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+}
+
+async function readReportedPeers(token: SignedToken): Promise<readonly string[]> {
+  try {
+    const { report, registrations } = await token.read();
+    return (report?.members ?? registrations).flatMap(({ peerUrls }) => peerUrls);
+  } catch (error) {
+    // Waiting would not help, and the supervisor explains an unknown or deleted token.
+    if (error instanceof RefusedError) return [];
+    throw error;
+  }
+}
+
+/** Both mistakes would otherwise show only as a member that never finds its place. */
+function warnOfMistakes({ etcd }: JoinCommand, past: Past, key: TokenKey | undefined, logger: Logger): void {
+  const lastToken = past.hasData ? past.record?.token : undefined;
+  // A machine that had two secrets may go back to the previous one.
+  const lastTokens = [lastToken, ...Object.keys(past.record?.domains ?? {})];
+  if (key !== undefined && lastToken !== undefined && !key.matchesAny(lastTokens))
+    logger.warn(
+      "this member last ran with another secret, so the members that still use that secret will reject it; " +
+        "check the join URL, or put the old one in QUORATE_PREVIOUS_JOIN_URL if you are replacing the secret",
+    );
+  const others = past.hasData || etcd.readSetting("data-dir") !== "" ? [] : globSync("*.etcd/member");
+  if (others.length > 0)
+    logger.warn(
+      "starting without data, although there is data under another name; to use it, set --data-dir",
+      {
+        found: others.map((path) => resolve(path, "..")),
+      },
+    );
+}
+
+function describeSettings(
+  { etcd, settings: { member } }: JoinCommand,
+  folder: string,
+): Record<string, string> {
+  const describeTls = (isDerived: boolean): string =>
+    isDerived ? `mutual, with certificates in ${folder}` : "as in etcd's settings";
+  return {
+    "data-dir": resolve(member.dataDir),
+    "peer-urls": member.advertisePeerUrls.join(","),
+    "client-urls": member.advertiseClientUrls.join(","),
+    "listen-urls": [...member.listenPeerUrls, ...member.listenClientUrls].map(({ text }) => text).join(","),
+    "peer-tls": describeTls(member.derivedTls.peer),
+    "client-tls": describeTls(member.derivedTls.client),
+    "auto-compaction-retention": etcd.readSetting("auto-compaction-retention") || "0",
+  };
+}

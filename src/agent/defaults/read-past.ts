@@ -1,0 +1,36 @@
+/** Reads from a data directory how its member has run so far. */
+import { existsSync } from "node:fs";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { dialTarget } from "#wire/client/dial-target.ts";
+import type { DataLocation } from "../member/data/data-location.ts";
+import { describeData } from "../member/data/read-data.ts";
+import type { LocalAddress } from "./choose-address.ts";
+import { type DefaultsRecord, readDefaultsRecord } from "./defaults-record.ts";
+
+export interface Past {
+  readonly hasData: boolean;
+  readonly record: DefaultsRecord | undefined;
+  /** Undefined if the machine is free to take another name. */
+  readonly name: string | undefined;
+  /** Undefined without data. */
+  readonly address: LocalAddress | undefined;
+  /** Whether the member has run with etcd's own defaults, which are plain text. */
+  readonly isPlain: boolean;
+}
+
+/** @throws EnvironmentError if the data is unreadable. */
+export function readPast(location: DataLocation): Past {
+  const paths = dataPaths(location);
+  const record = readDefaultsRecord(location.dataDir);
+  const hasData = existsSync(paths.snapshots);
+  if (record !== undefined || !hasData) {
+    // A founder has this folder, but no data yet, from the moment that it registers its name.
+    const name = existsSync(paths.member) ? record?.name : undefined;
+    return { hasData, record, name, address: hasData ? record : undefined, isPlain: false };
+  }
+  const data = describeData(location);
+  const own = data?.members.find(({ id }) => id === data.memberId);
+  const target = own && dialTarget(own.peerUrls[0] ?? "");
+  const address = target?.host ? { address: target.host, device: "" } : undefined;
+  return { hasData, record, name: own?.name || undefined, address, isPlain: target?.secure === false };
+}

@@ -1,0 +1,37 @@
+/** Chooses among the places in which `quorate join` can find a join URL or a discovery URL. */
+import { isSigned } from "#client/signed/join-url.ts";
+
+/** An empty value means that the source is not set. */
+export interface DiscoverySources {
+  /** The `--discovery` of `quorate join`. */
+  readonly flag: string;
+  readonly secretFile: string;
+  /** QUORATE_JOIN_URL. */
+  readonly variable: string;
+  /** etcd's own `--discovery`, from its flag, variable or configuration file. */
+  readonly etcd: string;
+  /** Whether etcd's command line or configuration file asks for any kind of discovery. */
+  readonly isEtcdExplicit: boolean;
+}
+
+export interface Discovery {
+  /** Unchecked, and secret if it is a join URL. Undefined if it is in `--secret-file`, and empty if there is none. */
+  readonly text: string | undefined;
+  /** Also true for a damaged join URL, which must not found a cluster on the service's word. */
+  readonly hasJoinUrl: boolean;
+  readonly source: "flag" | "file" | "variable" | "etcd";
+}
+
+export function chooseDiscovery({
+  flag,
+  secretFile,
+  variable,
+  etcd,
+  isEtcdExplicit,
+}: DiscoverySources): Discovery {
+  if (flag !== "") return { source: "flag", text: flag, hasJoinUrl: isSigned(flag) };
+  if (secretFile !== "") return { source: "file", text: undefined, hasJoinUrl: true };
+  // A shell may have exported the variable for another cluster.
+  if (variable !== "" && !isEtcdExplicit) return { source: "variable", text: variable, hasJoinUrl: true };
+  return { source: "etcd", text: etcd, hasJoinUrl: isSigned(etcd) };
+}

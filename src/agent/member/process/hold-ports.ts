@@ -1,0 +1,38 @@
+/** Listens in the place of a member that does not run yet, so that other machines can test their way to it. */
+import { once } from "node:events";
+import { createServer, type Socket } from "node:net";
+import type { MemberSettings } from "../agent-settings.ts";
+
+/** It is neither HTTP nor TLS, so nobody takes this machine for a dead member that had its address. */
+const ANSWER = "quorate: no member runs here yet\n";
+/** Further connections to one port are dropped. */
+const CONNECTIONS_MAX = 256;
+
+/** Implements `MemberProgram.holdPeerPorts`. */
+export async function holdPorts<T>(
+  urls: MemberSettings["listenPeerUrls"],
+  work: () => Promise<T>,
+): Promise<T | undefined> {
+  if (urls.some(({ scheme }) => scheme === "unix" || scheme === "unixs")) return undefined;
+  const sockets = new Set<Socket>();
+  const answer = (socket: Socket): void => {
+    sockets.add(socket);
+    socket.on("close", () => sockets.delete(socket));
+    socket.on("error", () => socket.destroy());
+    socket.resume().end(ANSWER);
+  };
+  const servers = urls.map(({ host, port }) => {
+    const server = createServer(answer);
+    server.maxConnections = CONNECTIONS_MAX;
+    // In Go, 0.0.0.0 includes IPv6, and localhost prefers IPv4.
+    if (host === "0.0.0.0") return server.listen(port);
+    return server.listen(port, host === "localhost" ? "127.0.0.1" : host);
+  });
+  try {
+    const opened = await Promise.allSettled(servers.map((server) => once(server, "listening")));
+    return opened.every(({ status }) => status === "fulfilled") ? await work() : undefined;
+  } finally {
+    for (const socket of sockets) socket.destroy();
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}

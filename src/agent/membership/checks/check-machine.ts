@@ -1,0 +1,31 @@
+/** The checks for which founders and newcomers need no other machine's answer. */
+import type { Machine } from "#agent/ports/machine.ts";
+import type { Contact } from "#agent/rules/contact.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { RefusedError } from "#lib/errors.ts";
+
+/** @throws RefusedError if the member would not start, or if the agent's port is closed. */
+export async function checkMachine(context: AgentContext, signal: AbortSignal): Promise<void> {
+  const { machine } = context;
+  await machine.member.tryStart(signal);
+  const fault = context.getFault("port");
+  if (fault === undefined || machine.contact.agentPort !== undefined) return;
+  const problem = `cannot open the agent's port, so the cluster was not changed: ${fault.problem}`;
+  throw new RefusedError("listen_failed", problem, { advice: fault.advice });
+}
+
+/** @throws RefusedError peers_proxied if the member would call one of these machines through an HTTP proxy. */
+export function checkNoProxy({ contact, member }: Machine, others: readonly Contact[]): void {
+  const urls = others.flatMap(({ peerUrls }) => peerUrls).filter((url) => !contact.peerUrls.includes(url));
+  for (const url of urls) {
+    const variable = member.findProxyVariable(url);
+    if (variable === undefined) continue;
+    throw new RefusedError(
+      "peers_proxied",
+      `etcd would call its peer ${url} through the proxy in ${variable}`,
+      {
+        advice: `add the network or the domain of all members to NO_PROXY, or unset ${variable}`,
+      },
+    );
+  }
+}

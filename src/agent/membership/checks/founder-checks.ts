@@ -1,0 +1,47 @@
+/** What a machine checks before it takes a founder's place, and before it starts as one. */
+import type { Contact } from "#agent/rules/contact.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { callAgent, checkReachable } from "./call-back.ts";
+import { checkMachine, checkNoProxy } from "./check-machine.ts";
+
+export class FounderChecks {
+  readonly #context: AgentContext;
+  readonly #signal: AbortSignal;
+  /** The last failure that was logged, by the founder's name. */
+  readonly #logged = new Map<string, string | undefined>();
+  #isMachineChecked = false;
+
+  constructor(context: AgentContext, signal: AbortSignal) {
+    this.#context = context;
+    this.#signal = signal;
+  }
+
+  /** @throws RefusedError, or EnvironmentError if waiting may help. */
+  async beforeRegistration(others: readonly Contact[]): Promise<void> {
+    const { machine } = this.#context;
+    checkNoProxy(machine, others);
+    if (!this.#isMachineChecked) await checkMachine(this.#context, this.#signal);
+    this.#isMachineChecked = true;
+    await Promise.all([checkReachable(machine, others, this.#signal), this.#logSilent(others)]);
+  }
+
+  /** Founders that register at the same time have not seen each other until now. @throws RefusedError */
+  beforeStart(others: readonly Contact[]): Promise<void> {
+    checkNoProxy(this.#context.machine, others);
+    return this.#logSilent(others.filter(({ name }) => !this.#logged.has(name)));
+  }
+
+  /** A silent founder holds nobody back, because a majority can start without it and then replace it. */
+  async #logSilent(others: readonly Contact[]): Promise<void> {
+    const { agents, contact, logger } = this.#context.machine;
+    const call = async (other: Contact): Promise<void> => {
+      const failure = await callAgent(agents, other, this.#signal);
+      if (failure !== undefined && failure !== this.#logged.get(other.name))
+        logger.warn("a founder does not answer; check that it runs, its --address, and the firewall", {
+          reason: `${contact.name} cannot reach ${other.name} at ${failure}`,
+        });
+      this.#logged.set(other.name, failure);
+    };
+    await Promise.all(others.map(call));
+  }
+}

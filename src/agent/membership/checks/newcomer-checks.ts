@@ -1,0 +1,96 @@
+/** What a machine checks before it changes the members of a running cluster, or becomes its proxy. */
+import type { MemberNetwork } from "#agent/ports/network.ts";
+import { type JoinDecision, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import type { Survey } from "#agent/rules/survey.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { hasCode } from "#lib/errors.ts";
+import { checkProtection, type Witness } from "#wire/signed/judge-protection.ts";
+import { SIDES } from "#wire/signed/protection.ts";
+import { checkReachable } from "./call-back.ts";
+import { checkNoProxy } from "./check-machine.ts";
+import { isPlainUrl, listRemoteUrls } from "./remote-urls.ts";
+
+/** A check that is older than this is repeated before a change, or after another failed survey. */
+const VALID_MS = 30_000;
+
+/** Its methods throw RefusedError, or EnvironmentError if waiting may help. */
+export class NewcomerChecks {
+  readonly #context: AgentContext;
+  readonly #network: MemberNetwork;
+  readonly #signal: AbortSignal;
+  readonly #now: () => number;
+  #passedAtMs: number | undefined;
+  #diagnosedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: AgentContext, network: MemberNetwork, signal: AbortSignal) {
+    this.#context = context;
+    this.#network = network;
+    this.#signal = signal;
+    this.#now = context.machine.clock(signal).now;
+  }
+
+  /** A waiting machine is checked once, so that a spare shows its mistakes long before it is needed. */
+  async beforeStep(seen: Survey, step: JoinDecision["type"]): Promise<void> {
+    const passedAtMs = this.#passedAtMs;
+    if (passedAtMs !== undefined && (step === "wait" || this.#now() - passedAtMs < VALID_MS)) return;
+    const { machine, addresses } = this.#context;
+    await this.checkSettings(seen);
+    if (step === "full") return;
+    const others = votersOf(seen)
+      .filter((voter) => seen.answering.has(voter.id) && !sharesUrl(voter, machine.contact))
+      .map((voter) => addresses.withPort(voter));
+    await checkReachable(machine, others, this.#signal);
+    this.#passedAtMs = this.#now();
+  }
+
+  /** The part of `beforeStep` that opens no port. */
+  async checkSettings({ members, answering }: Survey): Promise<void> {
+    const { machine } = this.#context;
+    checkNoProxy(machine, members);
+    // A stranger may have the address of a member that does not answer.
+    checkProtection(machine.protection, await this.#askVoters(members, ({ id }) => answering.has(id)));
+  }
+
+  /** A proxy has no peer port, but hands its own access to every client that it lets in. */
+  async checkProxy(members: readonly Member[]): Promise<void> {
+    checkProtection(this.#context.machine.protection, await this.#askVoters(members), ["client"]);
+  }
+
+  /**
+   * Looks for the cause of a failed survey in this machine's settings. Unless a majority answers, the machine stays,
+   * because a recovery may need it. @throws RefusedError
+   */
+  async diagnose(members: readonly Member[]): Promise<void> {
+    if (this.#passedAtMs !== undefined || this.#now() - this.#diagnosedAtMs < VALID_MS) return;
+    this.#diagnosedAtMs = this.#now();
+    const witnesses = await this.#askVoters(members);
+    const answering = witnesses.filter(({ protection }) => protection?.peer !== undefined);
+    if (answering.length <= witnesses.length / 2) return;
+    try {
+      checkProtection(this.#context.machine.protection, witnesses);
+    } catch (error) {
+      if (!hasCode(error, "protection_unknown")) throw error;
+    }
+  }
+
+  async #askVoters(
+    members: readonly Member[],
+    mayAsk: (member: Member) => boolean = () => true,
+  ): Promise<readonly Witness[]> {
+    const ask = async (member: Member): Promise<Pick<Witness, "protection" | "isObserved">> => {
+      const protection = (await this.#context.askAgent(member))?.protection;
+      if (protection !== undefined) return { protection };
+      return { protection: await this.#network.observeProtection(member), isObserved: true };
+    };
+    const witnesses = await Promise.all(
+      votersOf({ members }).map(async (member) => ({
+        name: member.name || member.peerUrls.join(","),
+        ...(mayAsk(member) && (await ask(member))),
+        plainSides: SIDES.filter((side) => listRemoteUrls(member[`${side}Urls`]).some(isPlainUrl)),
+      })),
+    );
+    this.#signal.throwIfAborted();
+    return witnesses;
+  }
+}

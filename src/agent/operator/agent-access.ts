@@ -1,0 +1,65 @@
+/** Chooses the certificates with which an operator's command calls the agents and the members' peer URLs. */
+import { UsageError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { AgentClient } from "../api/agent-client.ts";
+import type { PortRecord } from "../api/port-record.ts";
+import { type CallerTls, openOperatorTls, type PeerFiles } from "../api/port-tls.ts";
+import type { AgentNetwork } from "../ports/network.ts";
+import { findLocalAgent, type LocalAgent } from "./local-agent.ts";
+
+/** The values of `--peer-cacert`, `--peer-cert` and `--peer-key`, each empty if it is not set. */
+type PeerTlsValues = Readonly<Record<"peerCacert" | "peerCert" | "peerKey", string>>;
+
+export interface AgentAccess {
+  readonly network: AgentNetwork;
+  /** The local socket, if there is one, and the values of `--machine`. */
+  readonly addresses: readonly string[];
+  readonly local: LocalAgent | undefined;
+  /** @throws EnvironmentError naming an unusable file. */
+  readonly openTls: () => Promise<CallerTls>;
+}
+
+/** @throws UsageError; RefusedError or EnvironmentError if a file or the directory that a flag names is unusable. */
+export async function openAgentAccess(
+  key: TokenKey,
+  values: PeerTlsValues & { readonly machine?: readonly string[]; readonly dataDir?: string },
+): Promise<AgentAccess> {
+  const { dataDir, machine = [] } = values;
+  const local = findLocalAgent(key, dataDir);
+  const files = choosePeerFiles(values, local?.record);
+  let tls: Promise<CallerTls> | undefined;
+  const openTls = (): Promise<CallerTls> => (tls ??= openOperatorTls(files, key, silentLogger));
+  // The member's own files may be the very problem, and the local socket works without them.
+  const areFilesNeeded = local === undefined || values.peerCert !== "" || values.peerCacert !== "";
+  if (files !== undefined && areFilesNeeded) await openTls();
+  return {
+    network: new AgentClient({ openKey: () => key, openTls }),
+    addresses: local?.socketPath === undefined ? machine : [local.socketPath, ...machine],
+    local,
+    openTls,
+  };
+}
+
+/** @returns undefined for the certificates that are derived from the secret. */
+function choosePeerFiles(
+  { peerCacert, peerCert, peerKey }: PeerTlsValues,
+  record: PortRecord | undefined,
+): PeerFiles | undefined {
+  if ((peerCert === "") !== (peerKey === ""))
+    throw new UsageError("--peer-cert and --peer-key must be set together");
+  // A member with plain peer URLs ignores the variables, which only its agent can tell.
+  const isDerived = record !== undefined && record.peerFiles === undefined;
+  const variables = isDerived ? {} : process.env;
+  const read = (name: string): string | undefined => variables[`ETCD_PEER_${name}_FILE`] || undefined;
+  const local = record?.peerFiles;
+  const caFile = peerCacert || read("TRUSTED_CA") || local?.caFile;
+  if (caFile === undefined && peerCert === "" && local === undefined) return undefined;
+  const certFile = peerCert || read("CLIENT_CERT") || read("CERT") || local?.certFile;
+  const keyFile = peerKey || read("CLIENT_KEY") || read("KEY") || local?.keyFile;
+  if (certFile !== undefined && keyFile !== undefined)
+    return { caFile, certFile, keyFile, crlFile: read("CRL") ?? local?.crlFile };
+  throw new UsageError(`the agents require a certificate from the CA in ${caFile}`, {
+    advice: "set --peer-cert and --peer-key",
+  });
+}

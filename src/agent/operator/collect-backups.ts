@@ -1,0 +1,43 @@
+/** Merges the machines' lists of backups, which differ unless they share a bucket or a directory. Pure. */
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { ListedBackup } from "../rules/machine-status.ts";
+import type { MachineSurvey } from "../rules/machine-survey.ts";
+
+export interface CollectedBackups {
+  /** The newest comes first. `machines` names those that can read it. */
+  readonly backups: readonly (ListedBackup & { readonly machines: readonly string[] })[];
+  /** Why the list may be incomplete. */
+  readonly warnings: readonly string[];
+}
+
+/** @param survey The result of an inspection. @throws RefusedError or EnvironmentError if it shows no backup. */
+export function collectBackups({
+  machines,
+  failures,
+}: Pick<MachineSurvey, "machines" | "failures">): CollectedBackups {
+  const byName = new Map<string, CollectedBackups["backups"][number]>();
+  const warnings = [...failures].map(([address, { text }]) => `cannot ask the agent at ${address}: ${text}`);
+  for (const { name, backups } of machines) {
+    if (backups?.problem !== undefined) warnings.push(`${name} cannot list its backups: ${backups.problem}`);
+    for (const backup of backups?.found ?? []) {
+      if (backups?.damaged.includes(backup.name)) warnings.push(`${name} has found ${backup.name} damaged`);
+      else
+        byName.set(backup.name, {
+          ...backup,
+          machines: [...(byName.get(backup.name)?.machines ?? []), name],
+        });
+    }
+  }
+  if (byName.size > 0) return { backups: [...byName.values()].toSorted((a, b) => b.time - a.time), warnings };
+  if (machines.length === 0)
+    throw new EnvironmentError("agent_unreachable", ["no agent has answered", ...warnings].join("; "), {
+      advice:
+        "name a machine with --machine, or read the backups directly with --from; " +
+        "if the members have their own peer CA, set --peer-cacert, --peer-cert and --peer-key",
+    });
+  throw new RefusedError("backup_missing", ["the machines list no backup", ...warnings].join("; "), {
+    advice: machines.some(({ takesBackups }) => takesBackups)
+      ? "wait for the first backup, or run `quorate status` to see why it fails"
+      : "start `quorate join` with --backup-to on every machine",
+  });
+}

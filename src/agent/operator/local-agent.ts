@@ -1,0 +1,72 @@
+/** Finds the agent on the machine where an operator's command runs. */
+import { accessSync, constants } from "node:fs";
+import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { readJoinUrl } from "#client/signed/join-url.ts";
+import { codeOf, EnvironmentError, isExpected, RefusedError } from "#lib/errors.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { getSocketPath } from "../api/local-socket.ts";
+import { type PortRecord, readPortRecord } from "../api/port-record.ts";
+
+export interface LocalAgent {
+  readonly dataDir: string;
+  /** Undefined if the agent has stopped. */
+  readonly socketPath: string | undefined;
+  readonly record: PortRecord | undefined;
+}
+
+/** The data directory in deploy/systemd/quorate-member.service. */
+const PACKAGED_DATA_DIR = "/var/lib/quorate-member";
+
+/**
+ * @param dataDir The value of `--data-dir`, where an agent must run. If it is empty, the usual directory is tried.
+ * @throws EnvironmentError agent_unreachable or RefusedError other_cluster, but only for `dataDir`.
+ */
+export function findLocalAgent(key: TokenKey, dataDir = ""): LocalAgent | undefined {
+  const directory = dataDir || process.env["ETCD_DATA_DIR"] || findPackagedDirectory(key);
+  if (directory === undefined) return undefined;
+  const record = readPortRecord(directory);
+  const socketError = checkSocket(directory);
+  const isOther = record !== undefined && !key.matchesAny([record.token, record.previousToken]);
+  if (dataDir !== "" && socketError !== undefined) throw socketError;
+  if (dataDir !== "" && isOther)
+    throw new RefusedError("other_cluster", `the agent in ${dataDir} has another join URL`, {
+      advice: "use the join URL that it was started with, or leave out --data-dir",
+    });
+  const socketPath = socketError === undefined ? getSocketPath(directory) : undefined;
+  if (isOther || (socketPath === undefined && record === undefined)) return undefined;
+  return { dataDir: directory, socketPath, record };
+}
+
+/**
+ * The member's user owns that directory, and could claim there to belong to any cluster. So only the unit's settings,
+ * which belong to root, decide whether a command believes it.
+ */
+function findPackagedDirectory(key: TokenKey): string | undefined {
+  try {
+    const joinUrl = findJoinUrl({}, {});
+    if (joinUrl === undefined) return undefined;
+    const unitKey = readJoinUrl(joinUrl, findPreviousJoinUrl({})).key;
+    return unitKey && key.matchesAny([unitKey.token, unitKey.previous?.token])
+      ? PACKAGED_DATA_DIR
+      : undefined;
+  } catch (error) {
+    if (!isExpected(error)) throw error;
+    return undefined;
+  }
+}
+
+function checkSocket(dataDir: string): EnvironmentError | undefined {
+  const path = getSocketPath(dataDir);
+  try {
+    accessSync(path, constants.W_OK);
+    return undefined;
+  } catch (cause) {
+    if (codeOf(cause) === "EACCES")
+      return new EnvironmentError("agent_unreachable", `cannot open ${path}: permission denied`, {
+        advice: "run the command as root, or as the member's user",
+        cause,
+      });
+    const advice = "check --data-dir, and start `quorate join` on this machine";
+    return new EnvironmentError("agent_unreachable", `no agent runs in ${dataDir}`, { advice, cause });
+  }
+}

@@ -1,0 +1,111 @@
+/** Finds the members of a join URL's cluster: from this machine's agent, from the token's report, or from the other agents. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { EnvironmentError, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import type { Report } from "#wire/signed/messages.ts";
+import type { Protection } from "#wire/signed/protection.ts";
+import { findMachines, type Hints, readHints } from "../recovery/find-machines.ts";
+import { type ClusterMembers, hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import type { MachineSurvey } from "../rules/machine-survey.ts";
+import type { AgentAccess } from "./agent-access.ts";
+import { chooseCluster } from "./choose-cluster.ts";
+
+const POLL_INTERVAL_MS = 1000;
+
+export interface ClusterLocation extends ClusterMembers {
+  /** One for each member whose protection is known. */
+  readonly protections: readonly Protection[];
+}
+
+export interface ClusterSearch {
+  /** Undefined if the service is not to be asked. */
+  readonly token: Pick<SignedToken, "read"> | undefined;
+  readonly agents: Pick<AgentAccess, "network" | "addresses" | "local">;
+  readonly signal: AbortSignal;
+  /** How long to wait for founders that have not formed their cluster yet. */
+  readonly waitMs: number;
+  readonly note: (text: string) => void;
+  /** If the report fails this check, the agents are asked whether they know better. */
+  readonly isCurrent?: (reported: ClusterLocation) => Promise<boolean>;
+  /** How the command works without the service. */
+  readonly bypass?: string;
+}
+
+/**
+ * The result may be out of date, so the caller must check the cluster ID of whatever answers at its URLs.
+ * @throws RefusedError incomplete; EnvironmentError unavailable, agent_unreachable; the signal's reason.
+ */
+export async function locateCluster(search: ClusterSearch): Promise<ClusterLocation> {
+  const { token, agents, signal, isCurrent } = search;
+  const deadline = performance.now() + search.waitMs;
+  const nearby = describeMachine(chooseCluster(await askLocalAgent(search)));
+  if (nearby !== undefined) return nearby;
+  for (let round = 0; ; round++) {
+    const hints: Hints = token === undefined ? { contacts: [] } : await readHints(token);
+    const { report, contacts } = hints;
+    const reported = report && describeReport(report);
+    if (reported !== undefined && (isCurrent === undefined || (await isCurrent(reported)))) return reported;
+    const survey = await findMachines({ ...agents, contacts, date: Date.now, signal });
+    const found = describeMachine(chooseCluster(survey.machines, report)) ?? reported;
+    if (found !== undefined) return found;
+    const isForming = token !== undefined && hints.error === undefined;
+    if (!isForming || performance.now() + POLL_INTERVAL_MS > deadline)
+      throw explainAbsence(search, hints, survey);
+    if (round === 0) search.note("waiting for the founders to form the cluster");
+    await sleep(POLL_INTERVAL_MS);
+  }
+}
+
+function describeReport({ clusterId, members, health }: Report): ClusterLocation {
+  return {
+    clusterId,
+    members,
+    protections: health?.members.flatMap(({ protection }) => protection ?? []) ?? [],
+  };
+}
+
+function describeMachine(machine: MachineStatus | undefined): ClusterLocation | undefined {
+  const { member, protection } = machine ?? {};
+  return member?.cluster && { ...member.cluster, protections: protection === undefined ? [] : [protection] };
+}
+
+/** A member without a leader may have missed changes, so its answer does not count here. */
+async function askLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
+  const path = agents.local?.socketPath;
+  if (path === undefined) return [];
+  try {
+    const status = await agents.network.connect(path, signal).status();
+    return hasLeader(status.member) ? [status] : [];
+  } catch (error) {
+    if (!isExpected(error)) throw error;
+    return [];
+  }
+}
+
+function explainAbsence(
+  { token, bypass = "set --machine to a member's address" }: ClusterSearch,
+  { error, contacts }: Hints,
+  { machines, failures }: MachineSurvey,
+): Error {
+  if (error !== undefined) {
+    const { problem, advice } = toProblem(error);
+    const without = `to do without the discovery service, run the command as root on a member, or ${bypass}`;
+    return new EnvironmentError("unavailable", problem, {
+      advice: advice ? `${advice}; ${without}` : without,
+      cause: error,
+    });
+  }
+  if (token !== undefined)
+    return new RefusedError("incomplete", "the token's cluster has not reported yet", {
+      advice:
+        contacts.length === 0
+          ? "start its founders first"
+          : "run `quorate status` to see what its founders are waiting for",
+    });
+  const reasons = [...failures].map(([address, { text }]) => `${address}: ${text}`).join("; ");
+  const problem =
+    machines.length === 0 ? `no agent answers: ${reasons}` : "the machines do not agree on a running cluster";
+  return new EnvironmentError("agent_unreachable", problem, {
+    advice: "run `quorate status` with the same --machine",
+  });
+}

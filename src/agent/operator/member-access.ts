@@ -1,0 +1,46 @@
+/** Chooses the credentials with which an operator's command calls the members' client URLs. */
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import {
+  type Credentials,
+  clientAccess,
+  isSecure,
+  type OperatorAccess,
+  operatorAccess,
+} from "../member/cluster-access.ts";
+import { deriveClientTls } from "./derived-client-tls.ts";
+import { findLocalAgent } from "./local-agent.ts";
+
+export interface MemberAccess extends OperatorAccess {
+  /** Whether the certificates come from the secret, and not from files. */
+  readonly isDerived: boolean;
+}
+
+/** Takes the flags' files, or else the local agent's, or else derives a certificate. @throws the errors of `operatorAccess`. */
+export async function openMemberAccess(
+  key: TokenKey,
+  credentials: Credentials,
+  local = findLocalAgent(key),
+): Promise<MemberAccess> {
+  const chosen = hasTlsSettings(credentials)
+    ? credentials
+    : { ...credentials, ...local?.record?.clientFiles };
+  if (hasTlsSettings(chosen)) return { ...operatorAccess(chosen), isDerived: false };
+  const { user } = clientAccess(chosen);
+  return {
+    user,
+    tls: await deriveClientTls(key, "client CA"),
+    allowsClient: (url) => user === undefined || chosen.insecureTransport || isSecure(url),
+    isDerived: true,
+  };
+}
+
+/** Returns the advice for a failed TLS handshake with a member. */
+export function explainCertificates({ isDerived }: Pick<MemberAccess, "isDerived">): string {
+  return isDerived
+    ? "if the cluster has its own CA for clients, set --cacert, --cert and --key, or run the command as root on a member; otherwise check that the join URL is the current one"
+    : "check --cacert, --cert and --key, and their ETCDCTL_ variables; leave them all out unless the cluster has its own CA for clients";
+}
+
+function hasTlsSettings({ cacert, cert, key, insecureSkipTlsVerify }: Credentials): boolean {
+  return cacert !== "" || cert !== "" || key !== "" || insecureSkipTlsVerify;
+}

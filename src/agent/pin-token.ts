@@ -1,0 +1,27 @@
+/** Decides once, at its start, which token an agent belongs to. */
+import { readSecretFile } from "#client/signed/read-secret-file.ts";
+import { hasCode } from "#lib/errors.ts";
+import { readPortRecord } from "./api/port-record.ts";
+import { readStateFile } from "./jobs/state-file.ts";
+import type { AgentSettings } from "./member/agent-settings.ts";
+import { readTokenKey } from "./token/open-token.ts";
+
+/**
+ * Keeps a valid join URL, so that a file that is prepared for the next start does not change a running agent's key.
+ * A damaged one names no token, so the machine stays with the token that it remembers, and keeps all its state.
+ * @throws EnvironmentError data_dir
+ */
+export function pinToken(settings: AgentSettings): AgentSettings {
+  const { token, member } = settings;
+  try {
+    const read = { ...token, joinUrl: token.joinUrl ?? readSecretFile(token.secretFile) };
+    const key = readTokenKey(read);
+    return { ...settings, token: { ...read, name: key.token, previousName: key.previous?.token } };
+  } catch (error) {
+    if (!hasCode(error, "bad_secret")) throw error;
+    const state = readStateFile(member.dataDir);
+    const last = state.token === undefined ? readPortRecord(member.dataDir) : state;
+    // The member runs with its last certificates, so it still trusts the previous secret if it did then.
+    return { ...settings, token: { ...token, name: last?.token ?? "", previousName: last?.previousToken } };
+  }
+}

@@ -1,0 +1,22 @@
+/** What a machine or a command knows about one of its secrets. Pure. */
+import { abbreviateToken, type Report } from "#wire/signed/messages.ts";
+
+export interface SecretStatus {
+  /** From `abbreviateToken`, because a holder of the old secret must not learn where the new token's page is. */
+  readonly id: string;
+  /** The ID of the secret that this one was made to replace. */
+  readonly succeeds?: string | undefined;
+  /** Whether the cluster has reported a backup that is encrypted with this secret. */
+  readonly hasBackup: boolean;
+}
+
+export function describeSecret(
+  token: string,
+  report: Pick<Report, "succeeds" | "lastBackup"> | undefined,
+): SecretStatus {
+  return {
+    id: abbreviateToken(token),
+    succeeds: report?.succeeds,
+    hasBackup: report?.lastBackup !== undefined,
+  };
+}

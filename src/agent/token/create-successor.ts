@@ -1,0 +1,51 @@
+/** Creates the token whose secret replaces that of a running cluster. */
+import { type ClusterView, nextReport, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import { readIfKnown } from "#client/signed/read-if-known.ts";
+import { abbreviateToken, type Report, type TokenSettings } from "#wire/signed/messages.ts";
+import { REPORTED_GENERATION_MAX } from "../rules/lineage.ts";
+import type { Reporter } from "./report-cluster.ts";
+
+export interface Predecessor {
+  readonly token: string;
+  readonly isAtSameService: boolean;
+  /** As much as is known of what the old token says about this cluster. */
+  readonly known: { readonly [Field in keyof Report]?: Report[Field] | undefined };
+}
+
+/**
+ * The token never lets machines found a cluster. It starts without health and backups, which the members report once they
+ * have its secret. @param given Overrides the old settings. @throws the errors of `SignedToken`.
+ */
+export async function createSuccessor(
+  token: Reporter["token"],
+  cluster: Pick<ClusterView, "clusterId" | "members">,
+  predecessor: Predecessor,
+  given: Omit<TokenSettings, "size">,
+): Promise<ReportContent> {
+  const { known, isAtSameService } = predecessor;
+  const {
+    label = known.label,
+    domain = known.domain,
+    clientPort = known.clientPort,
+    srvName = known.srvName,
+  } = given;
+  const settings = { size: known.size ?? votersIn(cluster), label, domain, clientPort, srvName };
+  await readIfKnown(token);
+  token.checkClock();
+  const time = Date.now();
+  // The old token may still own the domain. The reports name it all the same, so that `deletePredecessor` can claim it.
+  if (isAtSameService && domain !== undefined && domain === (known.domain ?? domain))
+    await token.post({ purpose: "descriptor", ...settings, domain: undefined, time, foundUntil: 0 });
+  const members = cluster.members.map((member) => ({
+    ...member,
+    agentPort: member.agentPort ?? known.members?.find(({ id }) => id === member.id)?.agentPort,
+  }));
+  const report = {
+    ...nextReport({ ...cluster, members }, undefined, undefined, settings),
+    generation: Math.min(known.generation ?? 1, REPORTED_GENERATION_MAX),
+    replaces: known.replaces,
+    succeeds: abbreviateToken(predecessor.token),
+  };
+  await token.post({ ...report, time });
+  return report;
+}

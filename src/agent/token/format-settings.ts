@@ -1,0 +1,15 @@
+/** Writes a token's settings as the flags of `quorate new` and `quorate adopt`. */
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import type { TokenSettings } from "#wire/signed/messages.ts";
+
+/** @returns one element for each setting that has a value, such as `--label team-a`. */
+export function formatSettings({
+  label,
+  domain,
+  clientPort,
+  srvName,
+}: Omit<TokenSettings, "size">): string[] {
+  return Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName }).flatMap(
+    ([name, value]) => (value === undefined ? [] : `--${name} ${shellQuoted(String(value))}`),
+  );
+}

@@ -1,0 +1,49 @@
+/** The flags of `quorate adopt`. */
+import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
+import { AGENT_FLAGS, PEER_TLS_FLAGS } from "#cli/support/open-agents.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
+import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
+import {
+  boolean,
+  type FlagValues,
+  list,
+  type MergedGroups,
+  text,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
+
+const { "insecure-transport": _, ...CREDENTIAL_FLAGS } = ACCESS_FLAGS;
+
+export const ADOPT_FLAGS = {
+  Cluster: {
+    endpoints: {
+      ...list("client URLs of one or more voting members; not needed to replace the secret", {
+        placeholder: "URL",
+      }),
+      variablePrefix: "ETCDCTL_",
+    },
+    ...CREDENTIAL_FLAGS,
+    user: { ...ACCESS_FLAGS.user, help: "any user, if authentication is enabled" },
+  },
+  "New token": SETTING_FLAGS,
+  "Existing token": {
+    discovery: { ...AGENT_FLAGS.Cluster.discovery, help: "join URL to keep, instead of creating one" },
+    "secret-file": text("file with the join URL to keep", "", "FILE"),
+    yes: withoutVariable(boolean("move the token away from the cluster that it follows now")),
+  },
+  "Replacing the secret": {
+    finish: withoutVariable(boolean("delete the previous token, once no machine has its secret")),
+    "delete-backups": withoutVariable(
+      destinationFlag(
+        "with --finish, delete the previous secret's backups in this directory or s3://BUCKET/PREFIX",
+      ),
+    ),
+    machine: AGENT_FLAGS.Cluster.machine,
+    "data-dir": AGENT_FLAGS.Cluster["data-dir"],
+    ...PEER_TLS_FLAGS,
+  },
+  "Discovery service": { ...SERVICE_FLAGS.Service, ...DISCOVERY_TLS_FLAGS },
+} as const;
+
+export type AdoptValues = FlagValues<MergedGroups<typeof ADOPT_FLAGS>>;

@@ -1,0 +1,164 @@
+/** `quorate adopt`: gives a running cluster a signed token, replaces its secret, or points an existing token at it. */
+import { BOTH_JOIN_URLS } from "#agent/rules/status/status-finding.ts";
+import { adoptCluster } from "#agent/token/adopt-cluster.ts";
+import { createSuccessor } from "#agent/token/create-successor.ts";
+import { formatSettings } from "#agent/token/format-settings.ts";
+import { defineCommand, printNote } from "#cli/support/command.ts";
+import { settingsOf } from "#cli/support/service-flags.ts";
+import { joinUrlIn, signedTokenAt } from "#cli/support/signed-token-at.ts";
+import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { formatJoinUrl, isJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import type { ReportContent } from "#client/signed/next-report.ts";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { UsageError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
+import { printable } from "#lib/terminal/printable.ts";
+import { reachOf } from "#tools/doctor/hosts.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";
+import { finishRotation } from "./finish-rotation.ts";
+import { inspectPredecessor } from "./inspect-predecessor.ts";
+import { readEndpoints } from "./read-endpoints.ts";
+
+const HELP = `quorate adopt: create a signed token for a running cluster
+
+Usage: quorate adopt [--endpoints URL[,URL]] [--server URL] [FLAGS]
+       quorate adopt --finish [--delete-backups DIR|S3URL] [FLAGS]
+       quorate adopt --endpoints URL[,URL] --discovery JOIN_URL [FLAGS]
+
+It prints a new join URL, with which \`quorate join\` replaces members. That URL cannot found a new cluster.
+The command only reads the member list, and changes nothing in the cluster.
+
+If the cluster's present join URL is in QUORATE_JOIN_URL, the command needs no flags. The new token is then at the same
+service, and has the same size and settings. This is how you begin to replace the secret, and \`--finish\` is how you end.
+See \`quorate docs cluster/replace-secret\`.
+
+With \`--discovery\` or \`--secret-file\`, it keeps that join URL and reports the members once. This restores a lost or deleted token.
+To move a token to another service, change the server in its join URL. In both cases, repeat the token's \`--label\` and \`--domain\`.
+`;
+
+const OPEN_TOKEN =
+  "--discovery is an open token, which cannot follow a cluster; leave it out to get a join URL";
+const NO_ENDPOINTS = "--endpoints is missing: set it to a member's client URL, such as https://HOST:2379";
+const AFTER_ADOPTION =
+  "Next, restart one member at a time as `quorate join -- etcd …` or `quorate join -- quorate node …`, with its data, " +
+  "its settings, and the join URL in QUORATE_JOIN_URL. These members keep the token up to date.";
+const AFTER_SUCCESSION = `Next, restart one machine at a time with ${BOTH_JOIN_URLS}. With the same two variables, \`quorate status\` says which step is safe.`;
+
+export const adopt = defineCommand({
+  flags: ADOPT_FLAGS,
+  help: HELP,
+  examples: [
+    "# Get a join URL for a cluster that began without one\nexport QUORATE_JOIN_URL=$(quorate adopt --endpoints https://10.0.1.11:2379 --server https://discovery.example.com)",
+    "# Begin to replace the secret in QUORATE_JOIN_URL\nNEW_JOIN_URL=$(quorate adopt)",
+    '# Restore a token that a service with --new-key has lost\nquorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --access-key-file team-a.key',
+    '# Keep the join URL after restoring the cluster from a snapshot\nquorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --yes',
+  ],
+  async run(values, _args, { given }) {
+    const keepsToken = values.discovery !== "" || values.secretFile !== "";
+    if (values.yes && !keepsToken) throw new UsageError("--yes needs --discovery");
+    if (values.deleteBackups !== "" && !values.finish)
+      throw new UsageError("--delete-backups needs --finish");
+    const server = given.has("server") ? values.server : undefined;
+    if (values.finish) await finishRotation(values);
+    else if (keepsToken) await keepToken(values, server);
+    else await createJoinUrl(values, server);
+    return 0;
+  },
+});
+
+async function keepToken(values: AdoptValues, server: string | undefined): Promise<void> {
+  const joinUrl = joinUrlIn(values);
+  const token = openToken(joinUrl, values);
+  if (server !== undefined && server !== getServer(joinUrl))
+    throw new UsageError(`--server ${server} is not the server of --discovery`, {
+      advice: "to move the token, change the server in --discovery",
+    });
+  if (values.endpoints.length === 0)
+    throw new UsageError(NO_ENDPOINTS, {
+      advice: "to get a new secret instead, give the join URL only in QUORATE_JOIN_URL",
+    });
+  const report = await adoptCluster(
+    { token, readCluster: () => readEndpoints(values, token.key) },
+    { ...settingsOf(values), supersedes: values.yes },
+  );
+  printWarnings(report);
+  process.stdout.write(`The ${summarize(report)}\n`);
+}
+
+async function createJoinUrl(values: AdoptValues, server: string | undefined): Promise<void> {
+  const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find((url) => url !== undefined && isJoinUrl(url));
+  if (oldUrl === undefined) return adoptEndpoints(values, server ?? values.server);
+  // The access key is for the new token's service, which may be another one.
+  const reading = { ...values, accessKeyFile: "" };
+  const oldToken = openToken(oldUrl, reading);
+  const oldServer = getServer(oldUrl);
+  const newServer = server ?? oldServer;
+  const { cluster, known } = await inspectPredecessor(oldUrl, oldToken, reading);
+  if (known === undefined) return adoptEndpoints(values, newServer, oldToken.key);
+  const joinUrl = formatJoinUrl(newServer, new TokenKey());
+  const predecessor = { token: oldToken.key.token, isAtSameService: newServer === oldServer, known };
+  const report = await createSuccessor(openToken(joinUrl, values), cluster, predecessor, settingsOf(values));
+  printJoinUrl(joinUrl, report, AFTER_SUCCESSION);
+}
+
+async function adoptEndpoints(values: AdoptValues, server: string, oldKey?: TokenKey): Promise<void> {
+  if (values.endpoints.length === 0)
+    throw new UsageError(NO_ENDPOINTS, {
+      advice: "to replace a cluster's secret, set QUORATE_JOIN_URL instead",
+    });
+  const joinUrl = formatJoinUrl(server, new TokenKey());
+  const report = await adoptCluster(
+    { token: openToken(joinUrl, values), readCluster: () => readEndpoints(values, oldKey) },
+    { ...settingsOf(values), supersedes: false },
+  );
+  printJoinUrl(
+    joinUrl,
+    report,
+    `${AFTER_ADOPTION} If they have a join URL already, keep it in QUORATE_PREVIOUS_JOIN_URL.`,
+  );
+}
+
+function openToken(joinUrl: string, values: AdoptValues): SignedToken {
+  return signedTokenAt(joinUrl, values, OPEN_TOKEN, { timeoutMs: values.timeout });
+}
+
+function getServer(joinUrl: string): string {
+  const page = toPageUrl(joinUrl);
+  return page.slice(0, page.lastIndexOf("/"));
+}
+
+function printJoinUrl(joinUrl: string, report: ReportContent, nextStep: string): void {
+  printWarnings(report);
+  process.stdout.write(`${joinUrl}\n`);
+  printNote(
+    `the ${summarize(report)}. Save the join URL, because the service does not know its secret.\nIts page holds no secret: ${toPageUrl(joinUrl)}\n${nextStep}`,
+  );
+}
+
+function summarize(report: ReportContent): string {
+  const { clusterId, members, size } = report;
+  const settings = printable(formatSettings(report).join(" "));
+  const names = members.map(({ name, id }) => name || id).toSorted();
+  return `token follows cluster ${clusterId} (${names.join(", ")}), and is for ${plural(size, "member")}${settings && `, with ${settings}`}`;
+}
+
+function printWarnings({ members }: ReportContent): void {
+  for (const warning of members.flatMap(warningsAbout)) printNote(`warning: ${warning}`);
+}
+
+/** A new machine finds the cluster through the peer URLs, and changes its members through the client URLs. */
+function warningsAbout({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
+  if (name === "") return [`member ${id} was added, but has never started; start it, or remove it`];
+  const kinds = [
+    [peerUrls, `\`etcdctl member update ${id} --peer-urls URL\``],
+    [clientUrls, "its --advertise-client-urls"],
+  ] as const;
+  return kinds
+    .filter(([urls]) => urls.every((url) => reachOf(url) !== "network"))
+    .map(
+      ([urls, remedy]) =>
+        `a replacement on another machine cannot reach ${name} at ${urls.join(",") || "a Unix socket"}; change that with ${remedy}`,
+    );
+}

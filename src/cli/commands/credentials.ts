@@ -1,0 +1,129 @@
+/** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
+import { isSecure } from "#agent/member/cluster-access.ts";
+import { listClientUrls } from "#agent/operator/list-client-urls.ts";
+import { type ClusterLocation, locateCluster } from "#agent/operator/locate-cluster.ts";
+import { writeCredentials } from "#agent/operator/write-credentials.ts";
+import { isExpected, RefusedError, UsageError } from "#lib/errors.ts";
+import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
+import { defineCommand, printNote } from "../support/command.ts";
+import { formatEnvironment } from "../support/environment-format.ts";
+import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
+
+const HELP = `quorate credentials: create a client certificate for an application
+
+Usage: quorate credentials [--name NAME] --dir DIR [FLAGS]
+
+It writes ca.pem, cert.pem and key.pem, and prints the ETCDCTL_ variables with which a client connects.
+Run it again to renew the certificate. It never replaces files that it did not write.
+
+The certificate allows everything in etcd until you enable users. After that, it logs in as the user NAME.
+Leave out --name if the application logs in with a password over HTTP and JSON, because etcd rejects a name there.
+
+Exit codes: 0 the files are written, 1 failed, 2 bad usage.
+`;
+
+const VALIDITY_MS_MAX = 3650 * 86_400_000;
+/** RFC 5280 limits a common name to 64 characters. */
+const NAME = /^[\w.@:/+-]{0,64}$/;
+const OPEN_TOKEN = "--discovery is an open token, which has no CA; create certificates with `quorate pki`";
+
+export const credentials = defineCommand({
+  flags: {
+    Certificate: {
+      dir: withoutVariable(text("directory for the three files; required", "", "DIR")),
+      name: withoutVariable(
+        text("etcd user that the certificate logs in as; a renewal keeps it", "", "NAME"),
+      ),
+      validity: withoutVariable(
+        duration("how long the certificate is valid", "365d", 60_000, VALIDITY_MS_MAX),
+      ),
+    },
+    Output: {
+      format: withoutVariable(
+        choice(
+          "export for a shell, env for an environment file, or json",
+          ["export", "env", "json"],
+          "export",
+        ),
+      ),
+      wait: withoutVariable(duration("how long to wait for a new cluster's endpoints", "10s", 0, 600_000)),
+    },
+    ...AGENT_FLAGS,
+  },
+  help: HELP,
+  examples: [
+    '# Let etcdctl connect from this shell\neval "$(quorate credentials --name app --dir app-tls)"',
+    "# Write an environment file for a service\nquorate credentials --name app --dir /etc/app/etcd --validity 90d --format env > /etc/app/etcd.env",
+  ],
+  async run(values, _args, { given }) {
+    const { dir, format } = values;
+    if (dir === "")
+      throw new UsageError("--dir is missing: set it to a directory for the application's files");
+    if (!NAME.test(values.name))
+      throw new UsageError("--name must have at most 64 letters, digits or characters from _.@:/+-");
+    const { signal } = new AbortController();
+    const agents = await openAgents(values, signal, OPEN_TOKEN);
+    const token = agents.usesService ? agents.token : undefined;
+    const cluster = await locateCluster({
+      token,
+      agents,
+      signal,
+      waitMs: values.wait,
+      note: printNote,
+      isCurrent: ({ protections }) => Promise.resolve(protections.length > 0),
+    }).catch(warnOfAbsence);
+    if (cluster !== undefined) checkProtection(cluster);
+
+    const name = given.has("name") ? values.name : undefined;
+    const written = await writeCredentials(agents.token.key, { dir, name, validityMs: values.validity });
+    const variables = {
+      ...(cluster && { ETCDCTL_ENDPOINTS: listClientUrls(cluster).join(",") }),
+      ETCDCTL_CACERT: written.caFile,
+      ETCDCTL_CERT: written.certFile,
+      ETCDCTL_KEY: written.keyFile,
+    };
+    const holder = written.name === "" ? "without a name" : `for ${written.name}`;
+    printNote(
+      `wrote a certificate ${holder} to ${dir}; renew it before ${written.notAfter.toISOString().replace(/\.\d+/, "")}`,
+    );
+    process.stdout.write(formatEnvironment(variables, format));
+    return 0;
+  },
+});
+
+/** The certificate comes from the secret alone, so an outage must not hold up a renewal. */
+function warnOfAbsence(error: unknown): undefined {
+  if (!isExpected(error)) throw error;
+  printNote(`warning: ETCDCTL_ENDPOINTS is left out, because the members are unknown: ${error.message}`);
+  return undefined;
+}
+
+/** @throws RefusedError not_supported if no member would accept the certificate. */
+function checkProtection(cluster: ClusterLocation): void {
+  const urls = listClientUrls(cluster);
+  if (urls.length > 0 && !urls.some(isSecure))
+    throw new RefusedError(
+      "not_supported",
+      "the cluster serves its clients in plain text, so they need no certificate",
+      {
+        advice: `connect to ${urls.join(",")}, or see \`quorate docs cluster/tls\` to encrypt the cluster`,
+      },
+    );
+  if (cluster.protections.length === 0)
+    printNote(
+      "warning: no agent has reported yet which CA the members use; if they have their own, they will reject this certificate",
+    );
+  const others = cluster.protections.filter(({ client }) => client !== "derived");
+  if (others.length === 0) return;
+  if (others.length === cluster.protections.length)
+    throw new RefusedError(
+      "not_supported",
+      "the cluster has its own certificates for clients, which do not come from the join URL",
+      {
+        advice: "get the application's certificate from your own CA, for example with `quorate pki client`",
+      },
+    );
+  printNote(
+    "warning: some members do not use certificates from the join URL, so the application cannot connect to them",
+  );
+}

@@ -1,0 +1,25 @@
+/** Prepares `quorate leave` or a shrink for a cluster whose members are known. */
+import { type Credentials, isSecure, operatorAccess } from "#agent/member/cluster-access.ts";
+import type { Removal } from "#agent/membership/remove-members.ts";
+import { listClientUrls } from "#agent/operator/list-client-urls.ts";
+import type { LocalAgent } from "#agent/operator/local-agent.ts";
+import { explainCertificates, openMemberAccess } from "#agent/operator/member-access.ts";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { printNote } from "./command.ts";
+
+/** @throws UsageError, or EnvironmentError for an unusable file. */
+export async function openRemoval(
+  target: Pick<Removal, "cluster" | "signal"> & { readonly token: SignedToken },
+  values: Credentials & { readonly timeout: number },
+  local?: LocalAgent,
+): Promise<Removal> {
+  const access = await openMemberAccess(target.token.key, values, local);
+  return {
+    ...target,
+    // The derived CA verifies no plain member, so a password needs the operator's consent there.
+    access: listClientUrls(target.cluster).some(isSecure) ? access : operatorAccess(values),
+    certificateAdvice: explainCertificates(access),
+    timeoutMs: values.timeout,
+    note: printNote,
+  };
+}

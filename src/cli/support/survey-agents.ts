@@ -1,0 +1,28 @@
+/** Asks a cluster's machines, for the commands that must find them all even while the secret is being replaced. */
+import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
+import { describeSecret, type SecretStatus } from "#agent/rules/status/secret-status.ts";
+import type { Agents } from "./open-agents.ts";
+
+type AllHints = Hints & { readonly secrets: readonly SecretStatus[] };
+
+/** The previous token only adds machines to ask, such as a spare that does not have the new secret yet. */
+export async function readAllHints({ token, previousToken, usesService }: Agents): Promise<AllHints> {
+  const tokens = previousToken === undefined ? [token] : [token, previousToken];
+  const hints = usesService ? await Promise.all(tokens.map(readHints)) : [];
+  return {
+    ...hints[0],
+    contacts: hints.flatMap(({ contacts }) => contacts),
+    secrets: tokens.map(({ key }, at) => describeSecret(key.token, hints[at]?.report)),
+  };
+}
+
+/** @throws only the signal's reason. */
+export async function surveyAgents(
+  agents: Agents,
+  signal: AbortSignal,
+): Promise<{ survey: MachineSurvey; hints: AllHints }> {
+  const hints = await readAllHints(agents);
+  const survey = await findMachines({ ...agents, contacts: hints.contacts, date: Date.now, signal });
+  return { survey, hints };
+}

@@ -1,0 +1,66 @@
+/** Finds the join URL for an operator's command. `quorate join` has its own order, which includes etcd's settings. */
+import { readFileSync } from "node:fs";
+import { parseEnv } from "node:util";
+import type { Environment } from "#lib/flags/parse.ts";
+import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE, PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { requireJoinUrl } from "./join-url.ts";
+import { readSecretFile } from "./read-secret-file.ts";
+
+/** An empty value means that the flag is not set. */
+export interface JoinUrlFlags {
+  readonly discovery?: string | undefined;
+  readonly secretFile?: string | undefined;
+}
+
+/**
+ * Takes the first of `--discovery`, `--secret-file`, QUORATE_JOIN_URL, ETCD_DISCOVERY and the packaged unit's settings.
+ * An empty QUORATE_JOIN_URL switches the last source off.
+ * @returns text for `readJoinUrl`, which may be damaged or name an open token.
+ * @throws RefusedError bad_secret if `--secret-file` is unreadable or holds no join URL.
+ */
+export function findJoinUrl(
+  flags: JoinUrlFlags,
+  environment: Environment = process.env,
+  unitFile = MEMBER_ENV_FILE,
+): string | undefined {
+  return findGiven(flags, environment) ?? findInUnit(readUnit(environment, unitFile));
+}
+
+/**
+ * Returns QUORATE_PREVIOUS_JOIN_URL. The packaged unit's value only applies together with the unit's own join URL.
+ * @param joinUrl The join URL in use. By default, the one that a command without flags finds.
+ */
+export function findPreviousJoinUrl(
+  environment: Environment = process.env,
+  joinUrl = findGiven({}, environment),
+  unitFile = MEMBER_ENV_FILE,
+): string | undefined {
+  const given = environment[PREVIOUS_JOIN_URL_VARIABLE];
+  if (given !== undefined) return given || undefined;
+  const unit = readUnit(environment, unitFile);
+  const previous = unit[PREVIOUS_JOIN_URL_VARIABLE];
+  return previous && (joinUrl === undefined || joinUrl === findInUnit(unit)) ? previous : undefined;
+}
+
+function findGiven({ discovery, secretFile }: JoinUrlFlags, environment: Environment): string | undefined {
+  if (discovery) return discovery;
+  if (!secretFile) return environment[JOIN_URL_VARIABLE] || environment["ETCD_DISCOVERY"] || undefined;
+  const text = readSecretFile(secretFile);
+  // The wrong file may hold another secret, which a caller would quote as an invalid discovery URL.
+  requireJoinUrl(text);
+  return text;
+}
+
+function findInUnit(unit: Environment): string | undefined {
+  return findGiven({ discovery: unit["QUORATE_DISCOVERY"], secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
+}
+
+function readUnit(environment: Environment, unitFile: string): Environment {
+  if (environment[JOIN_URL_VARIABLE] === "") return {};
+  try {
+    return parseEnv(readFileSync(unitFile, "utf8"));
+  } catch {
+    // Most machines have no such file, and on the others only root may read it.
+    return {};
+  }
+}

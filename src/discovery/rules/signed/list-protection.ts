@@ -1,0 +1,20 @@
+/** What the members of a signed token have said about the protection of their ports. Pure. */
+import type { Protection, ProtectionLevel, Side } from "#wire/signed/protection.ts";
+import type { Cluster } from "../cluster.ts";
+import { currentMembers } from "./current-members.ts";
+import { messageIn, reportOf } from "./stored-messages.ts";
+
+/** Returns the levels that other machines meet. A member without an agent counts only if it advertises plain text. */
+export function listProtection(cluster: Cluster, side: Side): ReadonlySet<ProtectionLevel> {
+  const report = reportOf(cluster);
+  const machines: readonly { readonly protection?: Protection | undefined }[] | undefined =
+    report === undefined
+      ? cluster.signed?.registrations.map((each) => messageIn("registration", each))
+      : report.health?.members;
+  const levels = new Set(
+    machines?.flatMap(({ protection }) => (protection?.remote ?? protection)?.[side] ?? []),
+  );
+  const urls = currentMembers(cluster).flatMap((member) => member[`${side}Urls`]);
+  if (urls.some((url) => /^http:/i.test(url))) levels.add("plain");
+  return levels;
+}

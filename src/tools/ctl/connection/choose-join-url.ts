@@ -1,0 +1,41 @@
+/** Decides whether a command goes to the cluster of a join URL. */
+import { existsSync } from "node:fs";
+import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
+import type { Invocation } from "../global-flags.ts";
+
+/** Whether the flags say by themselves where to connect. */
+export function namesEndpoints(flags: ReadonlySet<string>): boolean {
+  return flags.has("endpoints") || flags.has("discovery-srv");
+}
+
+/**
+ * Explicit endpoints beat a join URL that is not on the command line, so that a command for a test cluster cannot
+ * reach production. @throws RefusedError bad_secret
+ */
+export async function chooseJoinUrl({
+  values,
+  given,
+  typed,
+  environment,
+}: Invocation): Promise<string | undefined> {
+  const isTyped = typed.has("discovery") || typed.has("secret-file");
+  if (!isTyped && namesEndpoints(given)) return undefined;
+  const discovery = isTyped && !typed.has("discovery") ? "" : values.discovery;
+  const variables = [JOIN_URL_VARIABLE, "QUORATE_DISCOVERY", "ETCD_DISCOVERY"].map(
+    (name) => environment[name],
+  );
+  // Most commands have no join URL, and must not wait for the modules that read one.
+  if (![discovery, values.secretFile, ...variables].some(Boolean) && !existsSync(MEMBER_ENV_FILE))
+    return undefined;
+  const { findJoinUrl } = await import("#client/signed/find-join-url.ts");
+  const { isSigned } = await import("#client/signed/join-url.ts");
+  const shared = isTyped ? "" : (environment["QUORATE_DISCOVERY"] ?? "");
+  const found = findJoinUrl(
+    { ...values, discovery: discovery || (isSigned(shared) ? shared : "") },
+    environment,
+  );
+  // Whatever is in QUORATE_JOIN_URL is meant as a join URL, so a mistake there must not lead to localhost.
+  return found !== undefined && (isSigned(found) || found === environment[JOIN_URL_VARIABLE])
+    ? found
+    : undefined;
+}

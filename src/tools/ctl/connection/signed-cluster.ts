@@ -1,0 +1,134 @@
+/** Connects `quorate ctl` to the cluster of a join URL. */
+import { setMaxListeners } from "node:events";
+import { classifyClientFailure } from "#agent/member/classify-failure.ts";
+import { isSecure } from "#agent/member/cluster-access.ts";
+import { openAgentAccess } from "#agent/operator/agent-access.ts";
+import { listClientUrls } from "#agent/operator/list-client-urls.ts";
+import { locateCluster } from "#agent/operator/locate-cluster.ts";
+import { explainCertificates, type MemberAccess, openMemberAccess } from "#agent/operator/member-access.ts";
+import type { ClusterMembers } from "#agent/rules/machine-status.ts";
+import { tokenService } from "#client/http/token-service.ts";
+import { withPatience } from "#client/http/with-patience.ts";
+import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { timerMs } from "#lib/timer-ms.ts";
+import { checkCluster, WrongClusterError } from "#wire/client/check-cluster.ts";
+import { GrpcChannel, type GrpcChannelOptions } from "#wire/client/grpc-channel.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import type { Invocation } from "../global-flags.ts";
+
+/** Unless `--command-timeout` is set, a command waits this long for a new cluster to form. */
+const FOUNDING_WAIT_MS = 30_000;
+const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-file or --discovery";
+
+/** By endpoint. */
+type Failures = ReadonlyMap<string, Error>;
+
+export interface SignedCluster extends Pick<GrpcChannelOptions, "isSecure" | "verify"> {
+  readonly endpoints: readonly string[];
+  readonly tls: ClientTls;
+}
+
+/**
+ * @param selected The endpoints that the command line names. With them, nobody is asked for the members.
+ * @throws UsageError, RefusedError or EnvironmentError.
+ */
+export async function openSignedCluster(
+  joinUrl: string,
+  { values, given, environment }: Invocation,
+  selected: readonly string[] | undefined,
+): Promise<SignedCluster> {
+  const { url, key } = requireJoinUrl(joinUrl, findPreviousJoinUrl(environment, joinUrl));
+  // The caller logs in by itself, because it may have to prompt for the password.
+  const access = await openMemberAccess(key, { ...values, user: "" });
+  if (selected !== undefined) return { endpoints: selected, isSecure: true, tls: access.tls };
+
+  const needsTls = !values.insecureTransport || values.cacert !== "" || values.cert !== "";
+  const service = { ...tokenService(url, discoveryTls(values)), timeoutMs: values.commandTimeout };
+  const answers = new Map<ClusterMembers, Failures | undefined>();
+  const check = async (cluster: ClusterMembers): Promise<Failures | undefined> => {
+    if (!answers.has(cluster))
+      answers.set(cluster, await probe(toOptions(cluster, access, needsTls), values.dialTimeout));
+    return answers.get(cluster);
+  };
+  const cluster = await locateCluster({
+    token: new SignedToken(withPatience(service), key),
+    agents: await openAgentAccess(key, { peerCacert: "", peerCert: "", peerKey: "" }),
+    signal: new AbortController().signal,
+    waitMs: given.has("command-timeout") ? values.commandTimeout : FOUNDING_WAIT_MS,
+    note: (text) => void process.stderr.write(`${text}\n`),
+    bypass: BYPASS,
+    isCurrent: async (reported) => (await check(reported)) === undefined,
+  });
+  const failures = await check(cluster);
+  const fault = failures && explainFailures(failures, access);
+  if (fault !== undefined) throw fault;
+  const options = toOptions(cluster, access, needsTls);
+  if (options.endpoints.length > 0 || !needsTls) return options;
+  throw new EnvironmentError("unavailable", "no member of the cluster has a client URL with TLS", {
+    advice:
+      "to connect in plain text, leave out --cacert, --cert, --key, --insecure-transport=false and their ETCDCTL_ variables",
+  });
+}
+
+function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boolean): SignedCluster {
+  return {
+    endpoints: listClientUrls(cluster).filter((url) => !needsTls || isSecure(url)),
+    isSecure: true,
+    tls,
+    verify: (open) => checkCluster(open, BigInt(`0x${cluster.clusterId}`)),
+  };
+}
+
+/** @returns undefined as soon as a member of the cluster answers. */
+async function probe(options: SignedCluster, timeoutMs: number): Promise<Failures | undefined> {
+  const closing = new AbortController();
+  const settled = Promise.withResolvers<void>();
+  const failures = new Map<string, Error>();
+  const channels = options.endpoints.map((endpoint) => {
+    const channel: GrpcChannel = new GrpcChannel(endpoint, options, closing.signal, () => {
+      if (channel.failure !== undefined)
+        failures.set(endpoint, new Error(channel.failure, { cause: channel.cause }));
+      if (channel.isReady || failures.size === channels.length) settled.resolve();
+    });
+    return channel;
+  });
+  const timer = setTimeout(settled.resolve, channels.length === 0 ? 0 : timerMs(timeoutMs));
+  setMaxListeners(0, closing.signal);
+  for (const channel of channels) channel.connect();
+  await settled.promise;
+  const isReachable = channels.some(({ isReady }) => isReady);
+  clearTimeout(timer);
+  for (const channel of channels) channel.disconnect();
+  closing.abort();
+  return isReachable ? undefined : failures;
+}
+
+/** @returns undefined if the members may only be restarting, in which case the command waits for them as usual. */
+function explainFailures(failures: Failures, access: MemberAccess): EnvironmentError | undefined {
+  const details = [...failures]
+    .map(([endpoint, { message }]) => `${endpoint}: ${message}`)
+    .toSorted()
+    .join("; ");
+  const errors = [...failures.values()];
+  if (errors.some(({ cause }) => cause instanceof WrongClusterError))
+    return new EnvironmentError(
+      "other_cluster",
+      `another cluster runs at the reported addresses: ${details}`,
+      {
+        advice: "check the join URL, and run `quorate status` to see where its machines are",
+      },
+    );
+  if (errors.some((error) => classifyClientFailure(error).cause === "client-certificate"))
+    return new EnvironmentError(
+      "certificate_rejected",
+      `the TLS handshake with the members failed: ${details}`,
+      {
+        advice: explainCertificates(access),
+      },
+    );
+  return undefined;
+}

@@ -1,0 +1,30 @@
+/** Examines a cluster from its join URL. The service, the clients and the peers each have their own certificates. */
+import { openMemberAccess } from "#agent/operator/member-access.ts";
+import { askAgents } from "./ask/agents.ts";
+import { askToken } from "./ask/token.ts";
+import { type DiagnoseOptions, diagnosePeers, diagnoseToken } from "./diagnose-cluster.ts";
+import type { ReportSection } from "./finding.ts";
+import { addAgentSection } from "./judge/agents.ts";
+import { trySecret } from "./try/secret.ts";
+
+const NO_USER = { user: "", password: "", insecureTransport: false, insecureSkipTlsVerify: false };
+
+/** @throws UsageError or EnvironmentError for unusable TLS files. */
+export async function diagnoseJoinUrl(
+  joinUrl: string,
+  options: DiagnoseOptions,
+): Promise<readonly ReportSection[]> {
+  const { url, key, findings } = trySecret(() => joinUrl, options.findPrevious?.(joinUrl));
+  if (key === undefined) return [{ name: "token", seen: "", findings }];
+  const facts = await askToken(url, options.serviceTls, options.timeoutMs);
+  const found = diagnoseToken(url, facts, undefined, { usedDataDirs: [] });
+  const agents = await options.openAgents(key, "");
+  const { caFile, certFile, keyFile } = options.tls;
+  const credentials = { ...NO_USER, cacert: caFile, cert: certFile, key: keyFile };
+  const clients = await openMemberAccess(key, credentials, agents.local);
+  const peers = await diagnosePeers(found, { tls: await agents.openTls(), clientTls: clients.tls }, options);
+  return addAgentSection(
+    [found.section, ...peers],
+    await askAgents(() => Promise.resolve(agents), found.signed),
+  );
+}

@@ -1,0 +1,56 @@
+/** Completes a member's settings as `quorate join` would: with the join URL's token, and this machine's name and address. */
+import { wantsDefaults } from "#agent/defaults/default-settings.ts";
+import { prepareMachine } from "#agent/defaults/prepare-machine.ts";
+import type { JoinCommand } from "#agent/member/read-join-command.ts";
+import { UsageError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { errorFrom, unchecked } from "../finding.ts";
+import { expectedFailure } from "../node-messages.ts";
+import { type InspectedSettings, readNode } from "../read-node.ts";
+import { toLocalCommand } from "./joiner.ts";
+import { tryMemberSecret } from "./secret.ts";
+
+/** Writes nothing. Without a join URL, the settings stay as they are. */
+export async function tryDefaults(
+  given: InspectedSettings,
+): Promise<InspectedSettings & { readonly key?: TokenKey | undefined }> {
+  const { join, launch } = given;
+  if (!join?.hasJoinUrl) return given;
+  const { url, key, findings } = tryMemberSecret(join.settings.token, launch);
+  const node = await placeMachine(given, join);
+  return {
+    ...node,
+    config: node.config && { ...node.config, discovery: url },
+    key,
+    findings: [...findings, ...node.findings],
+  };
+}
+
+async function placeMachine(given: InspectedSettings, join: JoinCommand): Promise<InspectedSettings> {
+  const { launch } = given;
+  const { site } = launch;
+  if (site.network !== "local")
+    return wantsDefaults(join.etcd)
+      ? { ...given, launch: { ...launch, site: { ...site, isTemplate: true } } }
+      : given;
+  const ended = new AbortController();
+  try {
+    const context = { logger: silentLogger, signal: ended.signal, isDry: true };
+    const { command } = await prepareMachine(toLocalCommand(join, launch), context);
+    return readNode(launch, command);
+  } catch (thrown) {
+    const failure = expectedFailure(thrown);
+    const finding =
+      failure.code === "no_address" || thrown instanceof UsageError
+        ? errorFrom("flags_refused", failure)
+        : unchecked(
+            "settings_not_visible",
+            `doctor cannot tell which name and address the machine would choose: ${failure.problem}`,
+            failure.advice ?? "run doctor with sudo",
+          );
+    return { launch, config: undefined, findings: [...given.findings, finding] };
+  } finally {
+    ended.abort();
+  }
+}

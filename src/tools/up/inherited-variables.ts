@@ -1,0 +1,48 @@
+/** Keeps the settings of a real cluster away from a local one, so that a drill cannot write to production. Pure. */
+import type { Environment } from "#lib/flags/parse.ts";
+
+/** These name another cluster, its machines or its backups, or configure its agents. */
+const OTHER_CLUSTER = [
+  "ETCD_DISCOVERY",
+  "ETCDCTL_DISCOVERY",
+  // etcdctl prefers SRV records to its endpoints.
+  "ETCDCTL_DISCOVERY_SRV",
+  "QUORATE_ADDRESS",
+  "QUORATE_AGENT_PORT",
+  "QUORATE_ALLOW_LESS_PROTECTION",
+  "QUORATE_BACKUP_INTERVAL",
+  "QUORATE_BACKUP_KEEP",
+  "QUORATE_BACKUP_TO",
+  "QUORATE_DATA_DIR",
+  "QUORATE_DISCOVERY",
+  "QUORATE_DISCOVERY_CACERT",
+  "QUORATE_DISCOVERY_CERT",
+  "QUORATE_DISCOVERY_FALLBACK",
+  "QUORATE_DISCOVERY_KEY",
+  "QUORATE_ENDPOINTS",
+  "QUORATE_FROM_CLUSTER",
+  "QUORATE_JOIN_ONLY",
+  "QUORATE_MACHINE",
+  "QUORATE_NAME_SERVER",
+  "QUORATE_PEER_CACERT",
+  "QUORATE_PEER_CERT",
+  "QUORATE_PEER_KEY",
+  "QUORATE_PREVIOUS_JOIN_URL",
+  "QUORATE_REJOIN",
+  "QUORATE_REPLACE_AFTER",
+  "QUORATE_SECRET_FILE",
+  "QUORATE_WATCHDOG",
+];
+
+/** The changes to the environment of a user's command. An undefined value removes the variable. */
+export const HIDDEN_VARIABLES: Environment = {
+  ...Object.fromEntries(OTHER_CLUSTER.map((name) => [name, undefined])),
+  // If it were unset, commands would read the join URL from the package's member.env.
+  QUORATE_JOIN_URL: "",
+};
+
+/** For the cluster's own processes, which inherit no settings at all, and nothing that is meant for this process alone. */
+export function dropSettings(environment: Environment): Environment {
+  const foreign = /^(?:ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !foreign.test(name)));
+}

@@ -1,0 +1,90 @@
+/** Destroys a machine and boots a blank one in its place, as an auto-scaling group would. The agents do the rest. */
+import { setTimeout as pause } from "node:timers/promises";
+import { RefusedError } from "#lib/errors.ts";
+import type { Child } from "../child.ts";
+import type { ClusterFolder } from "../folder.ts";
+import type { LocalCluster } from "../local-cluster.ts";
+import { clientUrl } from "../plan.ts";
+import { checkSurvivors } from "./check-survivors.ts";
+import { describeProgress } from "./describe-progress.ts";
+import type { SignedAccess } from "./signed-access.ts";
+
+type Note = (line: string) => void;
+
+/** Each poll parses the log, so it is slower than those of the supervisor. */
+const POLL_MS = 200;
+
+export class Destroyer {
+  readonly #cluster: LocalCluster;
+  readonly #access: SignedAccess;
+  readonly #folder: ClusterFolder;
+  #isBusy = false;
+
+  constructor(cluster: LocalCluster, access: SignedAccess, folder: ClusterFolder) {
+    this.#cluster = cluster;
+    this.#access = access;
+    this.#folder = folder;
+  }
+
+  /**
+   * Resolves when the replacement votes. It has the same name and ports, so that clients keep their endpoints.
+   * @param given A machine's name, or `leader`. @returns the machine's name.
+   * @throws RefusedError if nothing was destroyed; EnvironmentError cannot_form, folder, timeout.
+   */
+  async destroy(given: string, note?: Note): Promise<string> {
+    // Two calls at once would each count the other's machine as a survivor.
+    if (this.#isBusy) {
+      throw new RefusedError("wrong_state", "another machine is still being replaced", {
+        advice: "wait until it has joined",
+      });
+    }
+    this.#isBusy = true;
+    try {
+      const name = given === "leader" ? await this.#cluster.leader() : given;
+      await this.#replace(name, note);
+      return name;
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  async #replace(name: string, note: Note | undefined): Promise<void> {
+    const { plan, supervisor } = this.#cluster;
+    const member = plan.members.find((each) => each.name === name);
+    if (member === undefined) {
+      throw new RefusedError("no_such_member", `no machine is named ${JSON.stringify(name)}`, {
+        advice: `expected one of leader, ${plan.members.map((each) => each.name).join(", ")}`,
+      });
+    }
+    const child = supervisor.children.get(name);
+    if (child === undefined) throw new RefusedError("wrong_state", `${name} has not started yet`);
+    const others = plan.members.filter((each) => each !== member);
+    checkSurvivors(name, await Promise.all(others.map((each) => this.#access.countVoters(clientUrl(each)))));
+
+    supervisor.refuseIfStopped();
+    await child.end("SIGKILL");
+    supervisor.refuseIfStopped();
+    this.#folder.removeData(name);
+    child.start();
+    note?.(`${name} was destroyed with its disk; a blank machine starts in its place`);
+    await this.#untilJoined(child, clientUrl(member), note);
+  }
+
+  async #untilJoined(child: Child, url: string, note: Note | undefined): Promise<void> {
+    const { supervisor } = this.#cluster;
+    const began = performance.now();
+    const noted = new Set<string>();
+    await supervisor.until(`the new ${child.name} did not join`, [child], async () => {
+      if (child.state.type === "ended") throw supervisor.exitError(child);
+      await pause(POLL_MS);
+      const hasJoined = child.isListening() ? await this.#access.probeRead(url) : undefined;
+      for (const step of describeProgress(child.readLog())) {
+        if (!noted.has(step)) note?.(`the new ${child.name} ${step}`);
+        noted.add(step);
+      }
+      return hasJoined;
+    });
+    const seconds = ((performance.now() - began) / 1000).toFixed(1);
+    note?.(`the new ${child.name} is a voting member after ${seconds} s`);
+  }
+}

@@ -1,0 +1,39 @@
+/** Checks which cluster a new connection leads to, before it carries a password or a write. */
+import {
+  Maintenance,
+  newWatchCreateRequest,
+  newWatchRequest,
+  type ResponseHeader,
+  Watch,
+} from "../proto/gen/rpc.ts";
+import { formatId } from "../proto/member-id.ts";
+import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import type { ClientMethod, GrpcClientStream } from "./grpc-client-stream.ts";
+
+/** Opens a call on one connection, without an authentication token. */
+export type OpenCall = <Q, R>(method: ClientMethod<Q, R>) => GrpcClientStream<Q, R>;
+
+export class WrongClusterError extends RpcError {
+  constructor(seen: bigint, expected: bigint) {
+    super(Code.unavailable, `it belongs to cluster ${formatId(seen)}, not to ${formatId(expected)}`);
+  }
+}
+
+/** Needs neither a leader nor a login. @throws WrongClusterError, RpcError */
+export async function checkCluster(open: OpenCall, clusterId: bigint): Promise<void> {
+  const seen = (await readHeader(open))?.clusterId ?? 0n;
+  if (seen !== clusterId) throw new WrongClusterError(seen, clusterId);
+}
+
+/** Recent releases of etcd deny the status to an anonymous client, but even a denied watch has a header. */
+async function readHeader(open: OpenCall): Promise<ResponseHeader | undefined> {
+  try {
+    const watch = open(Watch.Watch);
+    watch.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
+    for await (const { header } of watch) return header;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.learnerUnsupported.message) throw error;
+    return (await open(Maintenance.Status).exchange(Maintenance.Status.encodeRequest({}))).header;
+  }
+}

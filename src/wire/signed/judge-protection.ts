@@ -1,0 +1,168 @@
+/** The rule that a machine never joins with less protection than its cluster has (docs/cluster/join-checks.md). Pure. */
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { type Protection, type ProtectionLevel, SIDES, type Side } from "./protection.ts";
+
+/** A voter or a founder. */
+export interface Witness {
+  readonly name: string;
+  /** A side is absent if neither the member nor its agent has revealed it. */
+  readonly protection?: Partial<Protection> | undefined;
+  /** Whether it was judged from the outside, where its local listeners cannot be seen. */
+  readonly isObserved?: boolean;
+  /** The sides on which it advertises plain text, so that it cannot be hiding anything better. */
+  readonly plainSides?: readonly Side[];
+}
+
+const STRENGTHS: Readonly<Record<ProtectionLevel, number>> = { plain: 0, tls: 1, "own-ca": 2, derived: 2 };
+const WORDS: Readonly<Record<ProtectionLevel, string>> = {
+  plain: "plain text",
+  tls: "TLS without client authentication",
+  "own-ca": "mutual TLS with an operator's CA",
+  derived: "mutual TLS with certificates from the join URL",
+};
+const URL_FLAGS = {
+  peer: "--listen-peer-urls and --initial-advertise-peer-urls",
+  client: "--listen-client-urls, --advertise-client-urls and any --listen-client-http-urls",
+};
+const TLS_FLAGS = {
+  peer: "--peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
+  client: "--cert-file, --key-file and --trusted-ca-file",
+};
+const USE_DEFAULTS = "remove etcd's URL and certificate settings, so that `quorate join` supplies them";
+const IF_INTENDED = "if less protection is intended, set --allow-less-protection";
+const SELF = "this machine";
+
+/**
+ * The strongest witness sets the bar, so a weak member never lowers it.
+ * @throws RefusedError less_protection or protection_mismatch, or EnvironmentError protection_unknown.
+ */
+export function checkProtection(
+  own: Protection,
+  witnesses: readonly Witness[],
+  sides: readonly Side[] = SIDES,
+): void {
+  for (const side of sides) checkSide(own, witnesses, side);
+  for (const side of sides) checkEvidence(own, witnesses, side);
+}
+
+/** Founders arrive in any order, so this also rejects a weaker one that came first. @throws RefusedError */
+export function checkFounderProtection(own: Protection, founders: readonly Witness[]): void {
+  const self = [{ name: SELF, protection: own }];
+  for (const { name, protection = {} } of founders) {
+    for (const side of SIDES) {
+      const weakness = findWeakness(`founder ${name}`, protection, self, side);
+      if (weakness === undefined || protection.allowsLess) continue;
+      throw new RefusedError("protection_mismatch", weakness.problem, {
+        advice: `restart one of the two with the other's URL schemes and certificate settings; if ${name} is gone, get a new join URL with \`quorate new --signed\``,
+      });
+    }
+  }
+  for (const side of SIDES) checkSide(own, founders, side);
+}
+
+function checkSide(own: Protection, witnesses: readonly Witness[], side: Side): void {
+  const weakness = own.allowsLess ? undefined : findWeakness(SELF, own, witnesses, side);
+  const mismatch = findMismatch(own, witnesses, side);
+  if (weakness !== undefined) {
+    // Peers with derived certificates would not talk to this machine, whatever its flags say.
+    const advice =
+      side === "client" || mismatch === undefined ? `${weakness.advice}; ${IF_INTENDED}` : weakness.advice;
+    throw new RefusedError("less_protection", weakness.problem, { advice });
+  }
+  if (mismatch !== undefined)
+    throw new RefusedError("protection_mismatch", mismatch.problem, { advice: mismatch.advice });
+}
+
+interface Objection {
+  readonly problem: string;
+  readonly advice: string;
+}
+
+/** Compares one side of a machine with the strongest witness. */
+export function findWeakness(
+  subject: string,
+  own: Partial<Protection>,
+  witnesses: readonly Witness[],
+  side: Side,
+): Objection | undefined {
+  // Only agents know about local listeners. Without their word, the members are taken to have no weaker ones.
+  const told = witnesses.filter(({ protection, isObserved }) => protection !== undefined && !isObserved);
+  const insiders = told.some(({ protection }) => !protection?.allowsLess) ? told : witnesses;
+  // Members with plain text on loopback must not let in a machine that offers it to the network.
+  const scopes = [
+    { getLevel: getRemoteLevel, judges: witnesses, place: "" },
+    { getLevel: getLowestLevel, judges: insiders, place: " on a local URL" },
+  ];
+  for (const { getLevel, judges, place } of scopes) {
+    const level = getLevel(own, side);
+    const [best] = rankWitnesses(judges, side, getLevel);
+    if (level === undefined || best === undefined || STRENGTHS[level] >= STRENGTHS[best.level]) continue;
+    return {
+      problem: `${subject} serves ${side}s with ${WORDS[level]}${place}, but ${best.name} demands ${WORDS[best.level]}`,
+      advice: adviseLevel(best.level, side),
+    };
+  }
+  return undefined;
+}
+
+/** Derived certificates work only with each other. */
+function findMismatch(own: Protection, witnesses: readonly Witness[], side: Side): Objection | undefined {
+  const level = own.remote?.[side] ?? own[side];
+  const isDerived = level === "derived";
+  if (side === "client" && own.allowsLess) return undefined;
+  const binding = witnesses.filter(({ protection }) => side === "peer" || !protection?.allowsLess);
+  const ranked = rankWitnesses(binding, side, getRemoteLevel);
+  const [best] = ranked;
+  if (best === undefined || ranked.some((each) => (each.level === "derived") === isDerived)) return undefined;
+  return {
+    problem: `${SELF} serves ${side}s with ${WORDS[level]}, but ${best.name} uses ${WORDS[best.level]}`,
+    advice: `give it settings like those of ${best.name}: ${adviseLevel(best.level, side)}`,
+  };
+}
+
+/** Less than mutual TLS needs the word of a majority, of which one has not been let in by the flag. */
+function checkEvidence(own: Protection, witnesses: readonly Witness[], side: Side): void {
+  if (own.allowsLess || STRENGTHS[own[side]] === STRENGTHS.derived) return;
+  const known = witnesses.filter(
+    ({ protection, plainSides }) => protection?.[side] !== undefined || plainSides?.includes(side),
+  );
+  const hasMajority = known.length > witnesses.length / 2;
+  if (hasMajority && known.some(({ protection }) => !protection?.allowsLess)) return;
+  const silent = witnesses.filter((each) => !known.includes(each)).map(({ name }) => name);
+  const reason = hasMajority
+    ? "every member that answers has --allow-less-protection"
+    : `there is no answer from ${silent.join(", ")}`;
+  throw new EnvironmentError(
+    "protection_unknown",
+    `${SELF} serves ${side}s with ${WORDS[own[side]]}, and cannot tell whether the cluster demands more, because ${reason}`,
+    { advice: `check the members with \`quorate status\`; ${IF_INTENDED}` },
+  );
+}
+
+function adviseLevel(level: ProtectionLevel, side: Side): string {
+  if (level === "derived") return USE_DEFAULTS;
+  if (level === "plain") return `set ${URL_FLAGS[side]} to http:// URLs`;
+  const certificates = level === "tls" ? "a certificate or auto-TLS" : TLS_FLAGS[side];
+  return `use only https:// URLs in ${URL_FLAGS[side]}, and set ${certificates}`;
+}
+
+/** The strongest comes first. */
+function rankWitnesses(
+  witnesses: readonly Witness[],
+  side: Side,
+  getLevel: typeof getLowestLevel,
+): readonly { readonly name: string; readonly level: ProtectionLevel }[] {
+  const known = witnesses.flatMap(({ name, protection = {} }) => {
+    const level = getLevel(protection, side);
+    return level === undefined ? [] : [{ name, level }];
+  });
+  return known.toSorted((a, b) => STRENGTHS[b.level] - STRENGTHS[a.level]);
+}
+
+function getLowestLevel(protection: Partial<Protection>, side: Side): ProtectionLevel | undefined {
+  return protection[side];
+}
+
+function getRemoteLevel(protection: Partial<Protection>, side: Side): ProtectionLevel | undefined {
+  return protection.remote?.[side] ?? protection[side];
+}

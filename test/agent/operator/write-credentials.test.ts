@@ -1,0 +1,83 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import { writeCredentials } from "#agent/operator/write-credentials.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const KEY = new TokenKey();
+const HOUR_MS = 3_600_000;
+
+async function write(dir: string, name?: string, tokenKey = KEY) {
+  const files = await writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS });
+  const [ca = "", cert = "", key = ""] = [files.caFile, files.certFile, files.keyFile].map((file) =>
+    readFileSync(file, "utf8"),
+  );
+  const certificate = new X509Certificate(cert);
+  expect(certificate.checkPrivateKey(createPrivateKey(key))).toBe(true);
+  expect(certificate.verify(new X509Certificate(ca).publicKey)).toBe(true);
+  return { ...files, ca, cert, key, certificate };
+}
+
+test("an application's certificate is only for a client, is backdated, expires, and has a private key file", async () => {
+  const { certificate, keyFile } = await write(temporaryFolder(), "app");
+  expect(certificate).toMatchObject({
+    ca: false,
+    keyUsage: ["1.3.6.1.5.5.7.3.2"],
+    subjectAltName: undefined,
+  });
+  expect(Number(certificate.validFromDate)).toBeLessThan(Date.now() - HOUR_MS);
+  expect(Number(certificate.validToDate)).toBeLessThanOrEqual(Date.now() + HOUR_MS);
+  expect(statSync(keyFile).mode & 0o777).toBe(0o600);
+});
+
+test("a renewal keeps the name and the key, unless the key was deleted", async () => {
+  const dir = temporaryFolder();
+  const first = await write(dir, "app");
+  const second = await write(dir);
+  expect(second.certificate.subject).toContain("CN=app");
+  expect(second.key).toBe(first.key);
+  expect(second.cert).not.toBe(first.cert);
+  rmSync(first.keyFile);
+  expect((await write(dir)).key).not.toBe(first.key);
+});
+
+test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", async () => {
+  const dir = temporaryFolder();
+  const old = await write(dir, "app");
+  chmodSync(old.keyFile, 0o640);
+  const next = new TokenKey(undefined, KEY);
+  const { ca, cert, key, certificate, keyFile } = await write(dir, undefined, next);
+  expect((ca + cert).match(/BEGIN/g)).toHaveLength(2);
+  expect(certificate.issuer).toContain(next.token.slice(0, 12));
+  expect(key).not.toBe(old.key);
+  expect(statSync(keyFile).mode & 0o777).toBe(0o640);
+});
+
+test("another cluster's credentials are not replaced", async () => {
+  const dir = temporaryFolder();
+  const { ca, caFile } = await write(dir);
+  await expect(write(dir, undefined, new TokenKey())).rejects.toMatchObject({ code: "other_cluster" });
+  expect(readFileSync(caFile, "utf8")).toBe(ca);
+});
+
+test.for(["ca", "cert", "key"] as const)(
+  "a foreign %s.pem, or a link, stops the command before any change",
+  async (part) => {
+    const foreign = new DerivedAuthority(KEY, "peer CA").issue({
+      commonName: "peer",
+      hosts: [],
+      usages: ["client"],
+    });
+    for (const text of [foreign[part], "notes", undefined]) {
+      const dir = temporaryFolder();
+      const path = join(dir, `${part}.pem`);
+      if (text === undefined) symlinkSync("elsewhere", path);
+      else writeFileSync(path, text);
+      await expect(write(dir)).rejects.toMatchObject({ code: "target_not_empty" });
+      expect(readdirSync(dir)).toEqual([`${part}.pem`]);
+    }
+  },
+);

@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { createSuccessor } from "#agent/token/create-successor.ts";
+import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
+import { reportMemory } from "#agent/token/report-memory.ts";
+import { resizeToken } from "#client/signed/manage-token.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { makeReport } from "../rules/builders.ts";
+import { FakeService } from "../upkeep/fake-service.ts";
+
+const INHERITED = {
+  size: 5,
+  generation: 7,
+  replaces: ["c0"],
+  domain: "example.com",
+  srvName: "main",
+  clientPort: 4001,
+};
+
+async function createToken(): Promise<FakeService> {
+  const token = new FakeService();
+  const known = { ...INHERITED, label: "old", lastBackup: 1 };
+  await createSuccessor(
+    token,
+    makeReport(),
+    { token: "a".repeat(48), isAtSameService: false, known },
+    { label: "new" },
+  );
+  return token;
+}
+
+test("a new secret's token inherits the size, generation and settings, but claims no backup", async () => {
+  const token = await createToken();
+  expect(token.report).toMatchObject({ ...INHERITED, label: "new" });
+  expect(token.report?.lastBackup).toBeUndefined();
+  expect(await resizeToken(token, 7)).toMatchObject({ succeeds: "a".repeat(12) });
+});
+
+test("the old token keeps its domain if the new one lacks the key to claim it", async () => {
+  const token = await createToken();
+  const previous = new FakeService();
+  token.post = () => Promise.reject(new RefusedError("key_required", "no key"));
+  await expect(deletePredecessor(token, previous)).rejects.toThrow("no key");
+  expect(previous.reads).toBe(0);
+});
+
+test("a token's remembered report follows it when it becomes the previous token, and back", async () => {
+  const folder = temporaryFolder();
+  const old = await createToken();
+  const fresh = await createToken();
+  reportMemory(old.key.token, folder).keep(old.report);
+  const previous = reportMemory(old.key.token, folder, { isPrevious: true });
+  expect(previous.report?.sequence).toBe(1);
+  await resizeToken(old, 7);
+  previous.keep(old.report);
+  expect(reportMemory(old.key.token, folder).report?.sequence).toBe(2);
+  reportMemory(fresh.key.token, folder).keep(fresh.report);
+  expect(reportMemory(old.key.token, folder).report?.sequence).toBe(2);
+});

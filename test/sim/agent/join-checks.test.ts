@@ -1,0 +1,151 @@
+import { describe, expect, test } from "vitest";
+import type { Host } from "./host.ts";
+import { foundingStory, story } from "./script.ts";
+import type { World } from "./world.ts";
+
+const STRONG = { peer: "derived", client: "derived" } as const;
+const WEAK = { peer: "derived", client: "tls" } as const;
+
+function restartWith(host: Host, protection: Host["protection"]): Host {
+  host.protection = protection;
+  return host.powerOff().powerOn();
+}
+
+async function readReason({ agent }: Host): Promise<string | undefined> {
+  return (await agent?.api.status())?.activity.reason;
+}
+
+function listFounders({ clusters }: World): readonly string[] {
+  return clusters.flatMap(({ first }) => first.members.flatMap(({ peerUrls }) => peerUrls)).toSorted();
+}
+
+describe("a newcomer", () => {
+  test(
+    "with less protection is rejected although the flag has let in another one, and no agent answers",
+    story(async ({ world, m2, m3, lose, wait, becomeHealthy }, first) => {
+      await lose(m3);
+      restartWith(world.addHost(), { ...WEAK, allowsLess: true });
+      await becomeHealthy();
+      await lose(m2);
+      const { members } = first.committed;
+      const reopen = world.network.block((_from, _to, port) => port === "agent");
+      const weak = restartWith(world.addHost(), WEAK);
+      await wait(60);
+      expect(weak.rejection).toBe("less_protection");
+      expect(first.committed.members).toEqual(members);
+      weak.destroy();
+      reopen();
+    }),
+  );
+
+  test(
+    "that no peer reaches removes nobody, and joins once the firewall is open",
+    story(async ({ world, m3, lose, wait }, first) => {
+      await lose(m3);
+      const { members } = first.committed;
+      const host = world.addHost().powerOn();
+      const reopen = world.network.block((_, to) => to === host);
+      await wait(60);
+      expect(await readReason(host)).toContain("m1 cannot reach http://m4:2380 (timed out)");
+      expect(first.committed.members).toEqual(members);
+      reopen();
+    }),
+  );
+
+  test(
+    "replaces a dead member although no agent can call it back",
+    story(async ({ world, m3, lose, becomeHealthy }, first) => {
+      await lose(m3);
+      world.network.block((_from, _to, port) => port === "agent");
+      expect(await becomeHealthy()).toBe(first);
+    }),
+  );
+});
+
+test(
+  "a weaker member starts with its data, but does not join a recovered cluster until it is corrected",
+  story(async ({ world, operator, m3, wait, moveAll }) => {
+    restartWith(m3, WEAK);
+    await wait(10);
+    expect(m3.member?.leader).toBeDefined();
+    await moveAll();
+    const recovery = operator.recover({ from: "m1" });
+    await wait(40);
+    expect(world.clusters).toHaveLength(2);
+    expect(await readReason(m3)).toContain("without client authentication");
+    restartWith(m3, STRONG);
+    await recovery;
+  }),
+);
+
+test(
+  "a backup is not restored on a new machine that is weaker than the others",
+  story(async ({ m1, m2, m3, wait, fail, succeed }) => {
+    m1.protection = WEAK;
+    for (const host of [m1, m2, m3]) host.wipe().powerOn();
+    await wait(10);
+    expect((await fail()).message).toContain("m1 serves clients with TLS without client authentication");
+    restartWith(m1, STRONG);
+    await wait(10);
+    await succeed();
+  }),
+);
+
+describe("a founder", () => {
+  test(
+    "keeps its place at a new address",
+    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+      m3.powerOff();
+      await wait(5);
+      m1.moveTo().powerOn();
+      await wait(5);
+      m3.powerOn();
+      await wait(5);
+      expect(listFounders(world)).toEqual([m1.url, m2.url, m3.url]);
+    }),
+  );
+
+  test(
+    "and a copy of its disk each end up with a place",
+    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+      m2.powerOff();
+      m3.powerOff();
+      await wait(5);
+      m2.volume = m1.volume.copy();
+      m2.volume.nonce = m1.volume.nonce;
+      m2.powerOn();
+      await wait(5);
+      m3.powerOn();
+      await wait(5);
+      expect(listFounders(world)).toEqual([m1.url, m2.url, m3.url]);
+    }),
+  );
+
+  test(
+    "that the others cannot reach leaves its place to another machine",
+    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+      m3.powerOff();
+      await wait(5);
+      world.network.block((_, to) => to === m3);
+      m3.powerOn();
+      await wait(20);
+      const other = world.addHost().powerOn();
+      await wait(5);
+      expect(listFounders(world)).toEqual([m1.url, m2.url, other.url]);
+    }),
+  );
+
+  test(
+    "with less protection that came first holds the others back until it is corrected",
+    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+      m1.protection = WEAK;
+      for (const host of [m2, m3]) host.powerOff();
+      await wait(5);
+      for (const host of [m2, m3]) host.powerOn();
+      await wait(5);
+      expect(m2.rejection).toBe("protection_mismatch");
+      expect(world.clusters).toEqual([]);
+      restartWith(m1, STRONG);
+    }),
+  );
+});

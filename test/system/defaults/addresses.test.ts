@@ -1,0 +1,102 @@
+/** The choice of an address, with real interfaces and routes. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
+import { toMemberCommand } from "#test/interop/agent/under-join.ts";
+import { both, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { ADMIN_PATH, createBridge, Machine, probeMachines } from "#test/support/lab/machine.ts";
+import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+
+const machines = probeMachines(UNSHARE);
+const SECOND_INTERFACE = `ip link add eth1 type veth peer name cable; ip link set cable up; ip link set eth1 up
+ip address add 192.168.7.2/24 dev eth1`;
+
+/** Two machines on one bridge, and a service that sees all IPv4 requests come from a NAT's address. */
+async function openNetwork(context: TestContext, size: number, host = "10.0.0.1", found = etcd35) {
+  const [lab, [kind]] = openLab(context, both(found, machines));
+  const hub = await openNamespace(lab, { nameserver: "127.0.0.1" });
+  await createBridge(lab, hub);
+  const script = `ip address add fd00::1/64 dev hub nodad
+nft 'table ip nat { chain input { type nat hook input priority 100; iifname hub snat to 10.0.9.9; }; }'`;
+  await lab.ok("sh", ["-ec", script], { place: hub, env: { PATH: ADMIN_PATH } });
+  const service = await Quorate.start(lab, { place: hub, host });
+  const env = { QUORATE_JOIN_URL: await service.newSignedToken(size) };
+  const a = new Machine(lab, "one", "10.0.1.1", hub);
+  const b = new Machine(lab, "two", "10.0.1.2", hub);
+  await Promise.all([a.plugIn(), b.plugIn()]);
+  const start = (place: Machine, flags: readonly string[] = [], hostName = place.name): Program => {
+    const home = join(lab.dir, place.name);
+    mkdirSync(home, { recursive: true });
+    const boot = ["--uts", "sh", "-ec", `cd ${home}; hostname ${hostName}; exec "$@"`, "sh"];
+    return lab.start(
+      place.name,
+      "unshare",
+      [...boot, QUORATE, "join", ...flags, "--", ...toMemberCommand(kind)],
+      { place, env },
+    );
+  };
+  const listMembers = (address: string): Promise<string> => {
+    const tls = toTlsFlags({ dataDir: join(lab.dir, "one/default.etcd") }, "root");
+    return lab.ok(kind.etcdctl, [`--endpoints=https://${address}:2379`, ...tls, "member", "list"], {
+      place: hub,
+    });
+  };
+  return { a, b, service, start, listMembers };
+}
+
+test("a machine waits for its network, takes the route to the cluster, and keeps its address and name", async (context) => {
+  const { a, b, service, start, listMembers } = await openNetwork(context, 2);
+  await a.configure("ip link set eth0 down");
+  const first = start(a);
+  await first.says(/no network address yet/);
+  await a.configure("ip link set eth0 up");
+  await first.says(/waiting to join/);
+  await b.configure(`${SECOND_INTERFACE}; ip route add default via 192.168.7.1`);
+  const second = start(b);
+  await Promise.all([first.says(SERVING), second.says(SERVING)]);
+  const members = await listMembers(b.address);
+  expect(members).toContain("one, https://10.0.1.1:2380, https://10.0.1.1:2379");
+  expect(members).toContain("two, https://10.0.1.2:2380, https://10.0.1.2:2379");
+
+  await service.program.stop();
+  await second.stop();
+  const renamed = start(b, [], "renamed");
+  await renamed.says(SERVING);
+  await b.configure("ip address add 10.0.2.2/16 dev eth0");
+  await renamed.says(/issued new certificates.*10\.0\.2\.2/);
+  expect(await listMembers("10.0.2.2")).toBe(members);
+});
+
+test.for([
+  ["etcd", etcd35],
+  ["quorate node", quorateNode],
+] as const)("%s forms a cluster with IPv6 alone", async ([, found], context) => {
+  const { a, b, start, listMembers } = await openNetwork(context, 2, "[fd00::1]", found);
+  for (const [at, machine] of [a, b].entries())
+    await machine.configure(`ip -4 address flush dev eth0; cd /proc/sys/net/ipv6/conf/eth0; echo 0 > accept_dad; echo 2 > use_tempaddr
+ip address add fd00::1:${at + 1}/64 dev eth0 nodad mngtmpaddr; ip -6 route add default via fd00::1`);
+  await Promise.all([start(a).says(SERVING), start(b).says(SERVING)]);
+  const members = await listMembers("[fd00::1:2]");
+  expect(members).toContain("https://[fd00::1:1]:2380");
+  expect(members).toContain("https://[fd00::1:2]:2380");
+});
+
+test("--address settles the choice between two interfaces, but only with this machine's addresses", async (context) => {
+  const { a, start } = await openNetwork(context, 1);
+  await a.configure(SECOND_INTERFACE);
+  const explain = async (...flags: string[]): Promise<string> => {
+    const program = start(a, ["--dry-run", ...flags]);
+    await program.ends();
+    return program.output;
+  };
+  expect(await explain()).toContain("cannot choose among 10.0.1.1 (eth0), 192.168.7.2 (eth1)");
+  expect(await explain("--address=eth1")).toContain(
+    "listen-urls: https://192.168.7.2:2380,https://192.168.7.2:2379",
+  );
+  expect(await explain("--address=10.0.0.0/8")).toContain("peer-urls: https://10.0.1.1:2380");
+  expect(await explain("--address=10.0.1.2")).toContain("matches no address of this machine");
+});

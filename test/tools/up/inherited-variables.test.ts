@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { type FlagTable, variablesOf } from "#lib/flags/flags.ts";
+import { dropSettings, HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
+
+const AGENT_VARIABLES = Object.values<FlagTable>(JOIN_FLAGS)
+  .flatMap((group) => Object.entries(group))
+  .flatMap(([name, flag]) => variablesOf(name, flag));
+const INHERITED = Object.fromEntries(
+  [...AGENT_VARIABLES, "QUORATE_JOIN_URL", "QUORATE_PREVIOUS_JOIN_URL", "ETCD_DISCOVERY"].map((name) => [
+    name,
+    "production",
+  ]),
+);
+
+test("the processes of a local cluster inherit no join URL and no setting of an agent", () => {
+  expect(dropSettings({ ...INHERITED, HOME: "/home/me" })).toEqual({ HOME: "/home/me" });
+});
+
+test("the command of up --exec inherits only the harmless settings of an agent", () => {
+  const kept = AGENT_VARIABLES.filter((name) => name.startsWith("QUORATE_") && !(name in HIDDEN_VARIABLES));
+  expect(kept).toEqual(["QUORATE_DRY_RUN", "QUORATE_LOG_FORMAT"]);
+});
+
+test("the command of up --exec finds no inherited join URL", () => {
+  const environment = { ...INHERITED, ...HIDDEN_VARIABLES };
+  expect(findJoinUrl({ discovery: "", secretFile: "" }, environment)).toBeUndefined();
+  expect(findPreviousJoinUrl(environment)).toBeUndefined();
+});
