@@ -1,8 +1,9 @@
 /** Stories in which something happens just after an agent has made its decision. */
 import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
 import { checkHealing } from "./checkers/cluster-heals.ts";
 import { changeMember } from "./etcd/log.ts";
-import { story } from "./script.ts";
+import { foundingStory, story } from "./script.ts";
 
 test(
   "a machine that has left offers its data if the recovered cluster is lost before it serves",
@@ -65,4 +66,40 @@ test(
     },
     { size: 4 },
   ),
+);
+
+test(
+  "the last machine stays within a recovery's reach although its own log says that it was removed",
+  story(
+    async ({ m1, m2, m3, getLeader, lose, wait, succeed }) => {
+      const leader = getLeader();
+      const { id, data } = must(m3.member, () => "m3 does not run");
+      const members = leader.data.last.members.filter((member) => member.id !== id);
+      leader.propose({ members, removedIds: [id] });
+      data.applied = data.last;
+      await lose(m1, m2);
+      await wait(30);
+      const output = await succeed({ gone: ["m1", "m2"], from: "m3", beforeYes: () => wait(30) });
+      expect(output).toContain("m3 will start a new cluster");
+    },
+    { backups: "none" },
+  ),
+);
+
+test(
+  "a founder that moves before it has heard from the leader keeps its place",
+  foundingStory(async ({ world, m3, becomeHealthy }) => {
+    m3.conditions.add("lagging");
+    await world.waitFor(() => m3.member !== undefined && world.leaders.length > 0, 60_000);
+    const { id } = must(m3.member, () => "m3 does not run");
+    m3.moveTo().powerOn();
+    const hasMoved = (): boolean =>
+      world.leaders.some(({ data }) =>
+        data.applied.members.some(({ peerUrls }) => peerUrls.includes(m3.url)),
+      );
+    expect(await world.waitFor(hasMoved, 60_000)).toBe(true);
+    m3.conditions.clear();
+    await becomeHealthy();
+    expect(m3.member?.id).toBe(id);
+  }),
 );
