@@ -72,9 +72,7 @@ test.for([
 
 test("an empty --discovery does not fall back to the cluster of the environment", async () => {
   vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
-  expect(await failure("restore", "--discovery", "", "--time=latest", "--yes")).toContain(
-    "expected a join URL",
-  );
+  expect(await failure("restore", "--discovery", "", "--time=latest", "--yes")).toContain("it is empty");
 });
 
 test("token delete only names a token that it has found in the environment", async () => {

@@ -7,7 +7,7 @@ import { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type DiscoveryTlsValues, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { text } from "#lib/flags/flags.ts";
-import { MEMBER_ENV_FILE, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { MEMBER_ENV_FILE, rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { readKey } from "./service-flags.ts";
 
 /** For the commands that may run in a member's environment. `joinUrlIn` reads them. */
@@ -51,10 +51,4 @@ export function signedTokenAt(
     key: readKey(values.accessKeyFile),
   };
   return new SignedToken(withPatience(service), key);
-}
-
-/** A script's unset variable must not select the cluster of the environment. */
-function rejectEmpty(given: string): string {
-  if (given === "") throw new Error("expected a join URL");
-  return given;
 }

@@ -19,5 +19,14 @@ export const SECRET_VARIABLES: ReadonlySet<string> = new Set([
 
 /** `findJoinUrl` applies it. */
 export const SECRET_FLAGS = {
-  "secret-file": text(`file with the join URL, which can also be in ${JOIN_URL_VARIABLE}`, "", "FILE"),
+  "secret-file": {
+    ...text(`file with the join URL, which can also be in ${JOIN_URL_VARIABLE}`, "", "FILE"),
+    parse: rejectEmpty,
+  },
 };
+
+/** Parses a flag that selects a cluster. A script's unset variable must not select the cluster of the environment. */
+export function rejectEmpty(given: string): string {
+  if (given === "") throw new Error("it is empty; give it a value, or leave the flag out");
+  return given;
+}

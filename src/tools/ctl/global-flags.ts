@@ -15,7 +15,7 @@ import {
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 /** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
@@ -24,14 +24,14 @@ export const GLOBAL_FLAGS = {
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints", "", "DOMAIN")),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
-  discovery: formerly(
-    "discovery-url",
-    text(
+  discovery: formerly("discovery-url", {
+    ...text(
       "join URL or discovery URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL",
       "",
       "URL",
     ),
-  ),
+    parse: rejectEmpty,
+  }),
   ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
   "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
   "write-out": withShort(

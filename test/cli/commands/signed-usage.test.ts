@@ -20,7 +20,7 @@ test.for([
   ["new --signed --member a=http://a:2380", 2, "cannot declare members"],
   ["new --signed --owner-key-file owner.key", 2, "has no owner key"],
   ["adopt --discovery JOIN_URL", 2, "--endpoints is missing"],
-  ["adopt --discovery= --endpoints a:2379", 2, "expected a join URL"],
+  ["adopt --discovery= --endpoints a:2379", 2, "it is empty"],
   ["status JOIN_URL", 2, "put the join URL in QUORATE_JOIN_URL"],
   ["join --discovery JOIN_URL -- --name a", 2, "quorate join -- etcd FLAGS"],
   ["adopt", 2, "set QUORATE_JOIN_URL instead"],

@@ -4,14 +4,7 @@ import { AGENT_FLAGS, PEER_TLS_FLAGS } from "#cli/support/open-agents.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS } from "#cli/support/service-flags.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
-import {
-  boolean,
-  type FlagValues,
-  list,
-  type MergedGroups,
-  text,
-  withoutVariable,
-} from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, list, type MergedGroups, withoutVariable } from "#lib/flags/flags.ts";
 
 const { "insecure-transport": _, ...CREDENTIAL_FLAGS } = ACCESS_FLAGS;
 
@@ -29,7 +22,7 @@ export const ADOPT_FLAGS = {
   "New token": SETTING_FLAGS,
   "Existing token": {
     discovery: { ...AGENT_FLAGS.Cluster.discovery, help: "join URL to keep, instead of creating one" },
-    "secret-file": text("file with the join URL to keep", "", "FILE"),
+    "secret-file": { ...AGENT_FLAGS.Cluster["secret-file"], help: "file with the join URL to keep" },
     yes: withoutVariable(boolean("move the token away from the cluster that it follows now")),
   },
   "Replacing the secret": {

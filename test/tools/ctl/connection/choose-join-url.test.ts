@@ -45,3 +45,7 @@ test("a member's open token is ignored, but a damaged join URL never leads to lo
   expect(await chooseJoinUrl(invoke({ ETCD_DISCOVERY: `http://a/${"a".repeat(32)}` }))).toBeUndefined();
   await expect(clientOptions(invoke({ QUORATE_JOIN_URL: "oops" }))).rejects.toThrow("damaged");
 });
+
+test.for(["--discovery=", "--secret-file="])("%s does not select the cluster of the environment", (flag) => {
+  expect(() => invoke({ QUORATE_JOIN_URL: JOIN_URL }, flag)).toThrow("it is empty");
+});
