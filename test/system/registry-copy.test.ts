@@ -163,7 +163,7 @@ test("real members keep waiting while the registry moves to etcd and back, and a
     `--server=${service.url}`,
     `--endpoints=${members[0]?.clientUrl}`,
   ]);
-  const signedUrl = /^http\S+(?=#)/m.exec(printed)?.[0] ?? "";
+  const signedUrl = /(?<=no secret: )\S+/.exec(printed)?.[0] ?? "";
   const show = () => Promise.all([service.status(signedUrl), service.curl("--fail", `${signedUrl}?signed`)]);
   const reported = await show();
   expect(await copy("back", "live", "--live")).toContain("5 tokens, 4 members");

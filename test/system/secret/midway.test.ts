@@ -58,7 +58,7 @@ test("a new token inherits no setting that an intruder has reported if the opera
   const { site } = await openSite(context);
   const old = await site.found(`--domain=${DOMAIN}`);
   const { url, key } = requireJoinUrl(old);
-  const forged = { srvName: "evil", clientPort: 1, time: Date.now() };
+  const forged = { srvName: "evil", clientPort: 1, sequence: 100, time: Date.now() };
   await new SignedToken(tokenService(url, { caFile: "", certFile: "", keyFile: "" }), key).post({
     ...(await site.readReport(old)),
     ...forged,
