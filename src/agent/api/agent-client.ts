@@ -67,7 +67,7 @@ export class AgentClient implements AgentNetwork {
   async probePeer(url: string, signal: AbortSignal): Promise<PeerAnswer> {
     // Even without a certificate, the probe can tell that something listens.
     const tls = await this.#credentials.openTls().catch(() => undefined);
-    return probePeer(url, tls?.hasOwnCa ? tls : undefined, signal);
+    return probePeer(url, tls, signal);
   }
 
   /** Closes the idle connections. Calls in flight end with their signals. */

@@ -24,7 +24,7 @@ export interface PeerFiles extends KeyPairFiles {
 }
 
 export interface CallerTls extends ClientTls {
-  /** Whether these are also the certificates of the members' peer ports. */
+  /** Whether these are the operator's files. Derived certificates may or may not be those of the members' peer ports. */
   readonly hasOwnCa: boolean;
   /** @throws Error if a verified certificate is revoked, or its name is not allowed. */
   readonly check: (certificate: X509Certificate) => void;

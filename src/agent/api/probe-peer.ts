@@ -5,7 +5,6 @@ import type { TLSSocket } from "node:tls";
 import { openSocket } from "#wire/client/dial.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import type { PeerAnswer } from "../rules/machine-survey.ts";
 import {
@@ -17,6 +16,9 @@ import {
   toConnectionFailure,
 } from "./connection-failure.ts";
 import { CONNECT_TIMEOUT_MS, limitWait } from "./limit-wait.ts";
+import type { CallerTls } from "./port-tls.ts";
+
+type ProbeTls = Pick<CallerTls, "options" | "hasOwnCa">;
 
 /** A slower member counts as listening, which is the careful answer. */
 const ANSWER_TIMEOUT_MS = 2000;
@@ -27,11 +29,11 @@ const LISTENING: PeerAnswer = { type: "listening" };
 /**
  * Never rejects. It also asks a server whose certificate is invalid, because a member with an expired certificate still
  * takes writes over its old connections.
- * @param tls Undefined if the caller has no certificate from the members' CA.
+ * @param tls Undefined if the caller has no certificate.
  */
 export async function probePeer(
   url: string,
-  tls: ClientTls | undefined,
+  tls: ProbeTls | undefined,
   signal: AbortSignal,
 ): Promise<PeerAnswer> {
   const target = dialTarget(url);
@@ -40,12 +42,9 @@ export async function probePeer(
   try {
     socket = openSocket(target, { tls: () => ({ ...tls?.options(), rejectUnauthorized: false }) });
     await limitWait(socket.on("error", ignore), CONNECT_TIMEOUT_MS, signal, once(socket, "connect"));
-    const answer = await limitWait(
-      socket,
-      ANSWER_TIMEOUT_MS,
-      signal,
-      ask(socket, target, tls !== undefined),
-    ).catch(toConnectionFailure);
+    const answer = await limitWait(socket, ANSWER_TIMEOUT_MS, signal, ask(socket, target, tls)).catch(
+      toConnectionFailure,
+    );
     // The kernel accepts connections for a process that is paused or still replays its log.
     if (answer === TIMED_OUT) return LISTENING;
     return answer === CLOSED && (await staysOpen(target, signal)) ? LISTENING : answer;
@@ -56,19 +55,20 @@ export async function probePeer(
   }
 }
 
-async function ask(socket: Socket, target: DialTarget, knowsCa: boolean): Promise<PeerAnswer> {
+async function ask(socket: Socket, target: DialTarget, tls: ProbeTls | undefined): Promise<PeerAnswer> {
   if (!target.secure) return (await readClusterId(socket, target)) ?? OTHER_PROGRAM;
   await once(socket, "secureConnect");
   const { authorized, authorizationError } = socket as TLSSocket;
   const answer = await readClusterId(socket, target).catch(toConnectionFailure);
   if (answer?.type === "member") return answer;
-  if (knowsCa && !authorized) {
+  // If the derived CA does not verify it, it may still be a member with its own CA, or with another of the cluster's secrets.
+  if (tls?.hasOwnCa && !authorized) {
     const reason = String(authorizationError);
     return isUnknownAuthority(reason) ? OTHER_PROGRAM : toCertificateFailure(reason);
   }
   // etcd closes the connection without an alert if the caller's address is not in its certificate.
   if (answer === CLOSED) return CERTIFICATE_REJECTED;
-  return answer ?? (knowsCa ? LISTENING : OTHER_PROGRAM);
+  return answer ?? (tls !== undefined && authorized ? LISTENING : OTHER_PROGRAM);
 }
 
 /** @returns undefined if the response names no cluster. */

@@ -19,7 +19,11 @@ const answerAsMember: RequestListener = (_request, response) =>
 const hangUp: RequestListener = ({ socket }) => socket.destroy();
 
 async function probe(scheme: string, server: Server, tls?: ClientTls) {
-  return probePeer(`${scheme}://${await listenUntilTestEnds(server)}`, tls, signal);
+  return probePeer(
+    `${scheme}://${await listenUntilTestEnds(server)}`,
+    tls && { ...tls, hasOwnCa: true },
+    signal,
+  );
 }
 
 it("tells a member's peer port from a closed port and from other programs", async () => {

@@ -14,6 +14,9 @@ it("founds a cluster whose ports each demand a certificate from their own CA", a
   await cluster.etcdctl(a, "put", "greeting", "hello");
   expect(await cluster.etcdctl(b, "get", "greeting")).toBe("greeting\nhello");
 
+  expect((await cluster.operate("status")).output).toContain("is healthy");
+  expect(a.program.output + b.program.output).not.toContain("didn't provide a certificate");
+
   const listOpenPorts = async (flags: readonly string[]): Promise<number[]> => {
     const ports = [2379, 2380, 2384];
     const results = await Promise.all(
