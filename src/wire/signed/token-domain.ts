@@ -1,5 +1,6 @@
 /** A token's DNS name: a hash of the token, in a zone of the discovery service. */
-import { hash } from "node:crypto";
+// The public API must load on Node 18, which has no export named `hash`.
+import crypto from "node:crypto";
 import { HASHED_LABEL_PREFIX } from "./messages.ts";
 
 /** Keeps this hash apart from the one in logs. Running clusters have their names in peer URLs, so it must never change. */
@@ -10,7 +11,7 @@ const DIGITS = 32;
 const DOMAIN = /^(?=.{1,251}$)(?:[\w-]{1,63}\.)*[\w-]{1,63}$/;
 
 export function toHashedLabel(token: string): string {
-  return HASHED_LABEL_PREFIX + hash("sha256", CONTEXT + token).slice(0, DIGITS);
+  return HASHED_LABEL_PREFIX + crypto.hash("sha256", CONTEXT + token).slice(0, DIGITS);
 }
 
 /**
