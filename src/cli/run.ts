@@ -83,6 +83,11 @@ export const COMMANDS: CommandLoaders = {
     summary: "bring back a cluster that has lost its quorum or its machines",
     load: async () => (await import("./commands/recover.ts")).recover,
   },
+  backup: {
+    group: "Use and repair a cluster",
+    summary: "list and fetch a cluster's backups",
+    load: async () => (await import("./commands/backup.ts")).backup,
+  },
   restore: {
     group: "Use and repair a cluster",
     summary: "take a cluster back to a backup",
@@ -93,15 +98,10 @@ export const COMMANDS: CommandLoaders = {
     summary: "list, inspect, extend, resize and delete discovery tokens",
     load: async () => (await import("./commands/token/token.ts")).token,
   },
-  backup: {
-    group: "Operate the discovery service",
-    summary: "back up the registry, or list and fetch a cluster's backups",
-    load: async () => (await import("./commands/backup.ts")).backup,
-  },
   registry: {
     group: "Operate the discovery service",
-    summary: "move the registry between SQLite and etcd, or restore a backup",
-    load: async () => (await import("./commands/registry.ts")).registry,
+    summary: "back up, restore or move the discovery service's registry",
+    load: async () => (await import("./commands/registry/registry.ts")).registry,
   },
   docs: {
     group: "Get help",

@@ -1,4 +1,4 @@
-/** `quorate registry copy` and `quorate backup` between SQLite and a real etcd. */
+/** `quorate registry copy` and `quorate registry backup` between SQLite and a real etcd. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
@@ -151,7 +151,9 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   // In etcd, the members of these two tokens get the same index.
   const twins = [await service.newToken(), await service.newToken()] as const;
   for (const twin of twins) await register(twin);
-  expect(await lab.ok(QUORATE, ["backup", ...inEtcd, "backup.db"])).toContain("4 tokens, 4 members");
+  expect(await lab.ok(QUORATE, ["registry", "backup", ...inEtcd, "backup.db"])).toContain(
+    "4 tokens, 4 members",
+  );
   await move(store, "back", ["--data-dir=back"]);
   await service.curl("--fail", "-XDELETE", `${twins[0]}/a`);
   await add("c");
@@ -175,7 +177,7 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   expect((await service.status(url)).members).toHaveLength(2);
 
   await copy("live", store, "--store-prefix=/reported/");
-  await lab.ok(QUORATE, ["backup", ...inEtcd, "--store-prefix=/reported/", "reported.db"]);
+  await lab.ok(QUORATE, ["registry", "backup", ...inEtcd, "--store-prefix=/reported/", "reported.db"]);
   await copy("reported.db", "reported");
   await service.program.stop();
   service = await serve("--data-dir=reported");

@@ -14,7 +14,7 @@ export interface OpenedRegistry {
   /** A path or URLs, for the log. */
   readonly location: string;
   readonly metrics?: MetricRegistry;
-  /** Lets `quorate backup` reach a store that this process has locked. */
+  /** Lets `quorate registry backup` reach a store that this process has locked. */
   readonly serveBackups?: () => Promise<{ close(): Promise<void> }>;
 }
 

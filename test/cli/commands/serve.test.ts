@@ -207,7 +207,7 @@ test("serve reads environment variables, and --help lists them", async () => {
   }
 });
 
-test("a running service's registry is backed up, and restored as `quorate backup --help` says", async ({
+test("a running service's registry is backed up, and restored as `quorate registry backup --help` says", async ({
   skip,
 }) => {
   skip(STORE !== "sqlite", "only SQLite is restored by copying a file");
@@ -215,7 +215,7 @@ test("a running service's registry is backed up, and restored as `quorate backup
   const saved = join(folder(), "saved.db");
   const first = await start(data);
   const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
-  expect(await quorate(["backup", "--data", data, saved])).toMatchObject({
+  expect(await quorate(["registry", "backup", "--data", data, saved])).toMatchObject({
     code: 0,
     stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
   });
@@ -229,10 +229,9 @@ test("a running service's registry is backed up, and restored as `quorate backup
   expect((await fetch(second.url + kept)).status).toBe(200);
   expect((await fetch(second.url + lost)).status).toBe(404);
 
-  expect(await quorate(["backup", "--data", data])).toMatchObject({
+  expect(await quorate(["registry", "backup", "--data", data])).toMatchObject({
     code: 2,
-    stderr:
-      "quorate: missing FILE, --to or --from; see `quorate backup --help`, or list a cluster's backups with --list\n",
+    stderr: "quorate: missing FILE, --to or --from; see `quorate registry backup --help`\n",
   });
 });
 

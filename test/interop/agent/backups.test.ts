@@ -50,7 +50,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
   const data = join(lab.dir, "data");
   const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", "--data-dir", data];
   await lab.start("quorate", QUORATE, ["serve", ...flags]).says(/ready to serve/);
-  const save = ["backup", "--data-dir", data, "--to", s3.bucket, "--keep=1"];
+  const save = ["registry", "backup", "--data-dir", data, "--to", s3.bucket, "--keep=1"];
   expect(await lab.run(QUORATE, save)).toMatchObject({
     code: 2,
     output: expect.stringContaining("must be encrypted") as string,
@@ -64,7 +64,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
   });
   const file = join(lab.dir, "registry.db");
   const instance = { ...env, ...(await asInstance(lab, s3)) };
-  await lab.ok(QUORATE, ["backup", "--from", s3.bucket, file], { env: instance });
+  await lab.ok(QUORATE, ["registry", "backup", "--from", s3.bucket, file], { env: instance });
   expect(await lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", join(lab.dir, "new")])).toContain(
     "verified",
   );

@@ -55,8 +55,10 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
 });
 
 test.for([
-  ["backup --discovery http://127.0.0.1:1/a saved.db", "--discovery needs --from"],
-  ["backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
+  ["backup --discovery http://127.0.0.1:1/a saved.db", "missing --list or --from"],
+  ["backup --to backups --keep 14", "use `quorate registry backup`"],
+  ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
+  ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
   ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
 ] as const)("quorate %s is bad usage", async ([words, message]) => {
   const { code, stderr } = await quorate(words.split(" "));
@@ -83,6 +85,8 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
     const folder = temporaryFolder();
     const store = new BackupStore(await openDestination(folder), format);
     await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
-    expect((await quorate(["backup", "--from", folder], { env })).stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
+    expect((await quorate(["registry", "backup", "--from", folder], { env })).stdout).toMatch(
+      /^TIME +SIZE\n2026-01-01/,
+    );
   }
 });

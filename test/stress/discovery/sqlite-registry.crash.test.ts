@@ -28,7 +28,7 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const registryIn = (folder: string): string => join(folder, REGISTRY_FILE);
 
-/** Opens a registry as `quorate serve` does, so that `quorate backup` can reach it. */
+/** Opens a registry as `quorate serve` does, so that `quorate registry backup` can reach it. */
 async function serve(folder: string): Promise<Registry> {
   const store = await openSqliteStore(registryIn(folder), silentLogger, 1);
   const socket = await openBackupSocket(store, registryIn(folder), silentLogger);

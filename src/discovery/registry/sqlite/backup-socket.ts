@@ -1,5 +1,5 @@
 /**
- * Lets `quorate backup` (sqlite-backup.ts) copy the registry while the service holds SQLite's exclusive lock.
+ * Lets `quorate registry backup` (sqlite-backup.ts) copy the registry while the service holds SQLite's exclusive lock.
  *
  * 1. The client connects to a Unix socket. The service suspends checkpoints and sends `still`.
  * 2. The client copies the file, which now cannot change, and sends `done`.

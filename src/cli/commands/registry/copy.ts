@@ -1,6 +1,7 @@
-/** `quorate registry`: moves the discovery service's registry between stores, and restores backups. */
+/** `quorate registry copy`: moves the discovery service's registry between stores, and restores backups. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import {
   etcdStoreOptions,
@@ -13,8 +14,6 @@ import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { progressBar } from "#lib/terminal/progress-bar.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { defineCommand, printNote } from "../support/command.ts";
-import { commandGroup } from "../support/command-group.ts";
 
 const FLAGS = {
   Copy: {
@@ -31,7 +30,7 @@ const FLAGS = {
 
 const USAGE = "quorate registry copy --from DIR|FILE|URL --to DIR|URL [FLAGS]";
 
-const COPY_HELP = `quorate registry copy: copy the registry to another store, or restore a backup
+const HELP = `quorate registry copy: copy the registry to another store, or restore a backup
 
 Usage: ${USAGE}
 
@@ -42,14 +41,9 @@ An SQLite source needs its own size in free space in \`TMPDIR\`.
 To copy between etcd clusters with different credentials, go through a directory.
 `;
 
-const HELP = `quorate registry: move the registry between SQLite and etcd, or restore a backup
-
-Usage: quorate registry COMMAND [FLAGS]
-`;
-
-const copy = defineCommand({
+export const copy = defineCommand({
   flags: FLAGS,
-  help: COPY_HELP,
+  help: HELP,
   examples: [
     "# Move the registry from SQLite to etcd\nquorate registry copy --from quorate-data --to https://a:2379,https://b:2379",
     "# Move it back\nquorate registry copy --from srv://etcd.example.com --to quorate-data",
@@ -76,8 +70,6 @@ const copy = defineCommand({
     return 0;
   },
 });
-
-export const registry = commandGroup("registry", HELP, { copy });
 
 function addressOf(given: string, access: StoreAccess): RegistryAddress {
   const [, domain] = /^srv:\/\/([^@]*)$/.exec(given) ?? [];

@@ -1,0 +1,148 @@
+/** `quorate registry backup`: backs up the discovery service's registry while the service runs, and fetches such backups. */
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type BackupFormat, encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
+import { BackupStore } from "#agent/backup/backup-store.ts";
+import { openDestination } from "#agent/backup/open-destination.ts";
+import { formatTime } from "#agent/rules/recovery-request.ts";
+import { defineCommand } from "#cli/support/command.ts";
+import { InstalledService } from "#cli/support/installed-service.ts";
+import { type BackupKind, READ_FLAGS, readBackups } from "#cli/support/read-backups.ts";
+import { readSecretFile } from "#client/signed/read-secret-file.ts";
+import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
+import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
+import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
+import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { UsageError } from "#lib/errors.ts";
+import { fileChunks } from "#lib/files/file-chunks.ts";
+import { BACKUP_FLAGS, destinationFlag } from "#lib/flags/backup-flags.ts";
+import { type FlagValues, formerly, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
+import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
+import { plural } from "#lib/plural.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const FLAGS = {
+  Backups: {
+    to: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to store the backup in")),
+    keep: withoutVariable(BACKUP_FLAGS["backup-keep"]),
+    ...READ_FLAGS,
+    "secret-file": text(
+      `file with the secret that encrypts the backups, which can also be in ${SECRET_VARIABLE}`,
+      "",
+      "FILE",
+    ),
+  },
+  Registry: {
+    "data-dir": formerly("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
+  },
+  Store: STORE_FLAGS,
+};
+
+type Values = FlagValues<MergedGroups<typeof FLAGS>>;
+
+const HELP = `quorate registry backup: back up the registry, or fetch one of its backups
+
+Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
+       quorate registry backup --from DIR|S3URL [FILE]
+
+It backs up the registry of the service that the package runs on this machine.
+For another registry, use --data-dir or the service's --store flags. The service can keep running.
+The new backup replaces FILE.
+With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
+
+With --from, it lists the backups there. With FILE, which must not exist, it fetches the newest intact one.
+
+To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
+`;
+
+export const backup = defineCommand({
+  flags: FLAGS,
+  help: HELP,
+  examples: [
+    "# Back up the service that the .deb installed, as root\nquorate registry backup registry.db",
+    "# Back up a registry that is kept in etcd\nquorate registry backup --store etcd --store-endpoints http://10.0.1.11:2379 registry.db",
+  ],
+  argumentsMax: 1,
+  async run(values, [file], { given }) {
+    const { from, to } = values;
+    if (to !== "" && (from !== "" || file !== undefined))
+      throw new UsageError("--to cannot be combined with --from or FILE");
+    if (given.has("keep") && to === "") throw new UsageError("--keep needs --to");
+    if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
+    if (from !== "") print(await readBackups(describeKind(values.secretFile), values, file));
+    else if (to !== "") print(await storeRegistry(values, given));
+    else if (file !== undefined)
+      print(`Registry saved at ${file}: ${await saveRegistry(values, given, file)}`);
+    else
+      throw new UsageError("missing FILE, --to or --from", {
+        advice: "see `quorate registry backup --help`",
+      });
+    return 0;
+  },
+});
+
+const print = (lines: string): unknown => process.stdout.write(`${lines}\n`);
+
+function describeKind(secretFile: string): BackupKind {
+  return {
+    format: chooseFormat(secretFile),
+    owner: "the registry",
+    advice: "check the location and the secret; for a cluster's backups, use `quorate backup`",
+    headings: ["TIME", "SIZE"],
+    toCells: ({ time, bytes }) => [formatTime(time), humanBytes(bytes)],
+  };
+}
+
+/** A join URL in QUORATE_SECRET_FILE does not count, because that variable may be set for other commands. */
+function readSecret(secretFile: string): string | undefined {
+  const fromVariable = process.env[SECRET_VARIABLE]?.trim() || undefined;
+  if (secretFile === "") return fromVariable;
+  const secret = readSecretFile(secretFile);
+  return secretFile === process.env["QUORATE_SECRET_FILE"] && hasJoinSecret(secret) ? fromVariable : secret;
+}
+
+function chooseFormat(secretFile: string): BackupFormat {
+  const secret = readSecret(secretFile);
+  if (secret === undefined) return PLAIN_FORMAT;
+  if (/^[0-9a-f]{64}$/.test(secret)) return encryptedFormat(new TokenKey(secret), "discovery");
+  throw new UsageError("the secret must be 64 lower-case hex digits, as from `openssl rand -hex 32`");
+}
+
+async function storeRegistry(values: Values, given: ReadonlySet<string>): Promise<string> {
+  const format = chooseFormat(values.secretFile);
+  if (format === PLAIN_FORMAT && values.to.startsWith("s3://"))
+    throw new UsageError("a backup in a bucket must be encrypted", {
+      advice: "set --secret-file to a file from `openssl rand -hex 32`",
+    });
+  const store = new BackupStore(await openDestination(values.to), format);
+  const folder = mkdtempSync(join(tmpdir(), "quorate-backup-"));
+  try {
+    const [file, time] = [join(folder, REGISTRY_FILE), Date.now()];
+    const counts = await saveRegistry(values, given, file);
+    const name = await store.save({ ...NO_CLUSTER, time }, fileChunks(file), values.keep);
+    return `Registry saved in ${store.location} as ${name}: ${counts}`;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** @returns the counts, as text. */
+async function saveRegistry(values: Values, given: ReadonlySet<string>, file: string): Promise<string> {
+  const { dataDir } = values;
+  const isNamed = [...given].some((name) => name in FLAGS.Registry || name in FLAGS.Store);
+  const installed = isNamed ? undefined : InstalledService.find();
+  if (installed !== undefined && existsSync(join(dataDir, REGISTRY_FILE)))
+    throw new UsageError(`both ${dataDir} and the installed service have a registry`, {
+      advice: "set --data-dir, or run the command in another directory",
+    });
+  const etcd = installed?.options().etcd ?? readStoreOptions(values, given);
+  const { clusters, members } =
+    etcd === undefined
+      ? await backUpSqlite(join(installed?.dataDir() ?? dataDir, REGISTRY_FILE), file)
+      : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true });
+  return `${plural(clusters, "token")}, ${plural(members, "member")}`;
+}

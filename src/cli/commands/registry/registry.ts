@@ -1,0 +1,11 @@
+/** `quorate registry`: the commands for the discovery service's own data. */
+import { commandGroup } from "#cli/support/command-group.ts";
+import { backup } from "./backup.ts";
+import { copy } from "./copy.ts";
+
+const HELP = `quorate registry: back up, restore or move the discovery service's registry
+
+Usage: quorate registry COMMAND [FLAGS]
+`;
+
+export const registry = commandGroup("registry", HELP, { backup, copy });

@@ -1,0 +1,53 @@
+/** Lists or fetches the backups in a destination, for a cluster and for the registry alike. */
+import { existsSync } from "node:fs";
+import type { BackupFormat } from "#agent/backup/backup-format.ts";
+import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
+import { openDestination } from "#agent/backup/open-destination.ts";
+import { formatTime } from "#agent/rules/recovery-request.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { type FlagValues, text, withoutVariable } from "#lib/flags/flags.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { printNote } from "./command.ts";
+
+export const READ_FLAGS = {
+  from: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
+  time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
+};
+
+export interface BackupKind {
+  readonly format: BackupFormat;
+  /** Such as "this cluster". */
+  readonly owner: string;
+  /** What to do if the destination has no backup of this kind. */
+  readonly advice: string;
+  readonly headings: readonly string[];
+  readonly toCells: (backup: Backup) => readonly string[];
+}
+
+/**
+ * @param file Gets the newest intact backup. Without it, the backups are listed.
+ * @returns the text to print. @throws RefusedError target_not_empty, backup_missing; BackupError.
+ */
+export async function readBackups(
+  kind: BackupKind,
+  { from, time }: FlagValues<typeof READ_FLAGS>,
+  file: string | undefined,
+): Promise<string> {
+  // The file may be the only copy of an older backup, or the database of a running member.
+  if (file !== undefined && existsSync(file))
+    throw new RefusedError("target_not_empty", `${file} exists`, {
+      advice: "move it away, or choose another file",
+    });
+  const store = new BackupStore(await openDestination(from), kind.format);
+  const all = await store.list();
+  const backups = all.filter((each) => time === "" || formatTime(each.time) === time);
+  if (backups.length === 0) {
+    const wanted = `${kind.owner}${time && ` from ${time}`}`;
+    const advice = all.length > 0 ? "omit --time and FILE to list the times" : kind.advice;
+    throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}`, { advice });
+  }
+  if (file === undefined) return alignColumns([kind.headings, ...backups.map(kind.toCells)]).join("\n");
+  const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
+  return `Backup of ${formatTime(taken.time)} saved at ${file}`;
+}
