@@ -4,12 +4,14 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { codeOf, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
+import type { Retention } from "#lib/flags/retention-flag.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { BackupError } from "./backup-error.ts";
 import type { BackupFormat } from "./backup-format.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
+import { selectExpired } from "./select-expired.ts";
 
 /** Only `bytes` is the destination's own claim. */
 export interface Backup extends BackupInfo, StoredFile {}
@@ -51,8 +53,8 @@ export class BackupStore {
     });
   }
 
-  /** Stores a backup and reads it back. Only then does it remove all but `keep` backups, and never the newest. @returns the name. */
-  async save(info: BackupInfo, plain: Chunks, keep: number): Promise<string> {
+  /** Stores a backup, reads it back and finds it in the listing. Only then does it remove the expired ones. @returns the name. */
+  async save(info: BackupInfo, plain: Chunks, keep: Retention): Promise<string> {
     const name = this.#format.nameOf(info);
     const [sent, stored] = [createHash("sha256"), createHash("sha256")];
     await this.#explained("store a backup", () =>
@@ -68,10 +70,17 @@ export class BackupStore {
       }
     });
     const all = await this.#list(this.#format);
-    const others = all.filter((backup) => backup.name !== name);
-    // Two machines that keep one backup would otherwise each remove the other's, and leave none.
-    const surplus = others.slice(keep - 1).filter((backup) => backup !== all[0]);
-    for (const old of surplus.toReversed())
+    const saved = all.find((backup) => backup.name === name);
+    if (saved === undefined)
+      throw new BackupError(
+        "find the new backup",
+        `${this.location} has stored ${name}, but does not list it`,
+        {
+          advice:
+            "a restore would not find it either, so check the prefix, and that the server lists new objects at once",
+        },
+      );
+    for (const old of selectExpired(all, saved, keep))
       await this.#explained("remove an old backup", () => this.#destination.remove(old.name));
     return name;
   }

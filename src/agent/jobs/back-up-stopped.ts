@@ -24,7 +24,7 @@ export async function backUpStopped(input: StoppedBackupInput): Promise<string> 
   return replayLog(data, workFolder, (path, lastEntry) => {
     const clusterId = formatId(readMetadata(dataPaths(data).wal).clusterId);
     const info = { time: Date.now(), clusterId, generation, revision, lastEntry };
-    return store.save(info, readAsSnapshot(path), Number.POSITIVE_INFINITY);
+    return store.save(info, readAsSnapshot(path), "all");
   });
 }
 

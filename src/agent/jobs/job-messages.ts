@@ -8,7 +8,7 @@ import { BackupError } from "../backup/backup-error.ts";
  * After an upgrade, a running agent starts the new version's jobs. Raise this number whenever an older agent's input or
  * result would be misunderstood, so that such a job fails instead.
  */
-export const JOB_PROTOCOL = 1;
+export const JOB_PROTOCOL = 2;
 
 export const RESTART_ADVICE =
   "restart `quorate join` on this machine, because quorate was upgraded while it ran";

@@ -1,5 +1,6 @@
 /** An agent's settings. They are plain data, so that they can be sent to a child process as JSON. */
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { JoinPolicy } from "../ports/machine.ts";
 import type { Credentials } from "./cluster-access.ts";
 
@@ -49,8 +50,7 @@ export interface BackupSettings {
   /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
   readonly to: string;
   readonly intervalMs: number;
-  /** The number of backups to keep, at least 1. */
-  readonly keep: number;
+  readonly keep: Retention;
 }
 
 export interface TokenSettings {

@@ -1,11 +1,15 @@
 /** The flags for backups, which are the same in every command. Pure. */
-import { duration, type Flag, integer, text } from "./flags.ts";
+import { duration, type Flag, text } from "./flags.ts";
+import { retentionFlag } from "./retention-flag.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 
 /** A directory or `s3://BUCKET/PREFIX`. The default is empty. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
+    // Some servers resolve these when they store an object, but not when they list it.
+    if (/^s3:.*\/\.\.?(?:\/|$)/.test(given))
+      throw new Error('expected a prefix without "." or ".." as a folder');
     if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;
     throw new Error("expected a directory or s3://BUCKET/PREFIX; a server's URL goes in AWS_ENDPOINT_URL");
   };
@@ -15,5 +19,5 @@ export function destinationFlag(help: string): Flag<string> {
 export const BACKUP_FLAGS = {
   "backup-to": destinationFlag("directory or s3://BUCKET/PREFIX for encrypted backups; needs a join URL"),
   "backup-interval": duration("time between backups", "1h", 1000, WEEK_MS),
-  "backup-keep": integer("number of backups to keep", 24, 1, 10_000),
+  "backup-keep": retentionFlag("last=6,hourly=24,daily=14,weekly=9"),
 };

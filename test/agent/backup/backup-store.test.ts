@@ -165,3 +165,14 @@ test("the previous secret's backups are deleted only if the newest of the new se
   await save(info(3));
   expect([await store.deletePrevious(), await revisions()]).toEqual([1, [3, 2]]);
 });
+
+test("a backup that the destination does not list has failed, and removes no older one", async () => {
+  const { destination, files, save } = open();
+  const older = [await save(info(1)), await save(info(2))];
+  const list = destination.list.bind(destination);
+  destination.list = async function* (prefix) {
+    for await (const file of list(prefix)) if (older.includes(file.name)) yield file;
+  };
+  await expect(save(info(3), 1)).rejects.toThrow("cannot find the new backup");
+  expect([...files.keys()].slice(0, 2)).toEqual(older);
+});

@@ -59,6 +59,7 @@ test.for([
   ["backup --to backups --keep 14", "use `quorate registry backup`"],
   ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
+  ["join --backup-to s3://backups/./c", 'a prefix without "."'],
   ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
 ] as const)("quorate %s is bad usage", async ([words, message]) => {
   const { code, stderr } = await quorate(words.split(" "));

@@ -1,8 +1,10 @@
 /** How the defaults behave off the normal path, and beside settings or data that were there first. */
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
+import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { DefaultCluster, SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { reported } from "#test/interop/agent/under-join.ts";
@@ -60,6 +62,24 @@ test("a member starts on a full disk, with its last certificates", async (contex
   await program.says(/starting an etcd server/);
   expect(program.output).toMatch(/the last ones stay in use.*ENOSPC/);
   await program.says(/restarting local member/);
+});
+
+test("an empty database on a small disk is backed up, and the old backups are thinned out", async (context) => {
+  const [lab, [etcd]] = openLab(context, both(etcd35, smallDisks));
+  const disk = await openSmallDisk(lab, "330m");
+  const cluster = await DefaultCluster.open(lab, etcd, 1);
+  const folder = join(lab.dir, "backups");
+  const format = encryptedFormat(requireJoinUrl(cluster.joinUrl).key);
+  const old = ["2020-01-01T10:00Z", "2020-01-02T10:00Z", "2020-01-02T11:00Z"].map((time) =>
+    format.nameOf({ ...NO_CLUSTER, time: Date.parse(time) }),
+  );
+  mkdirSync(folder);
+  for (const name of old) writeFileSync(join(folder, name), "");
+  const flags = [`--backup-to=${folder}`, "--backup-keep=daily=2", `--data-dir=${disk.dir}/a`];
+  const { program } = cluster.start("a", { place: disk.place, flags });
+  await program.says(/saved a backup|the backup failed/);
+  await program.stop();
+  expect(readdirSync(folder).toSorted()).toEqual([old[0], old[2], expect.stringContaining("-g1-")]);
 });
 
 test("a member that cannot issue certificates never trusts the old secret while it claims to have dropped it", async (context) => {

@@ -7,8 +7,8 @@ import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { checkSnapshot, type DatabaseScan } from "./scan-database.ts";
 
-/** The space that remains for the member's next log segments, of 64 MB each. */
-const RESERVE_BYTES = 256_000_000;
+/** The space that remains for the member's next log segments, of 64 MB each. A larger snapshot takes longer, and so needs more. */
+const RESERVE_BYTES = { min: 64_000_000, max: 256_000_000 };
 
 /**
  * Saves the snapshot, checks its hash, and reads all its keys.
@@ -30,7 +30,8 @@ async function* receive(member: MemberConnection, folder: string, copies: number
   stream.write({});
   stream.end();
   for await (const { blob, remainingBytes } of stream) {
-    const needed = copies * (blob.length + remainingBytes) + RESERVE_BYTES;
+    const bytes = blob.length + remainingBytes;
+    const needed = copies * bytes + Math.min(RESERVE_BYTES.min + bytes, RESERVE_BYTES.max);
     if (needed > bavail * bsize)
       throw new Error(
         `the member's disk needs ${humanBytes(needed)} free, but has ${humanBytes(bavail * bsize)}`,

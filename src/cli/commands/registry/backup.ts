@@ -17,8 +17,9 @@ import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { UsageError } from "#lib/errors.ts";
 import { fileChunks } from "#lib/files/file-chunks.ts";
-import { BACKUP_FLAGS, destinationFlag } from "#lib/flags/backup-flags.ts";
+import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, formerly, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
+import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
@@ -28,7 +29,7 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const FLAGS = {
   Backups: {
     to: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to store the backup in")),
-    keep: withoutVariable(BACKUP_FLAGS["backup-keep"]),
+    keep: withoutVariable(retentionFlag("24")),
     ...READ_FLAGS,
     "secret-file": text(
       `file with the secret that encrypts the backups, which can also be in ${SECRET_VARIABLE}`,
