@@ -40,7 +40,7 @@ const AFTER_TAB: Readonly<Record<string, string>> = {
   "serve --cert-file o": "serve --cert-file only.pem",
   "serve --cert-file=o": "serve --cert-file=only.pem",
   "new --size o": "new --size o",
-  "registry ": "registry copy",
+  "ctl wal ": "ctl wal dump",
   "ctl --endpoints=http://a:2379 member l": "ctl --endpoints=http://a:2379 member list",
 };
 
