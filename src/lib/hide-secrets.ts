@@ -1,6 +1,6 @@
 /** Removes the secrets of join URLs from text that leaves the process: logs, errors and command lines. Pure. */
 
-/** What follows a join URL's scheme, even if it is damaged or cut off. */
+/** The secret after a join URL's scheme, even if it is damaged or cut off. */
 const AFTER_SCHEME = /(quorate(?:\+\w+)?:\/\/)(?:[^\s@"]{1,200}(?=@)|[0-9a-f]{8}\w*)/gi;
 /** A secret whose scheme is wrong or cut off. */
 const BEFORE_HOST = /(?:(?<!\w)\w{49,}|(?<![0-9a-f])[0-9a-f]{16,})(?=@|%40)/gi;

@@ -36,7 +36,7 @@ const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 const AS_USER =
   process.getuid?.() === 0 ? ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] : [];
 const OTHER_URL = formatJoinUrl("https://production.invalid", new TokenKey());
-/** What an operator's shell may hold. */
+/** Variables that may be set in an operator's shell. */
 const PRODUCTION = {
   QUORATE_JOIN_URL: OTHER_URL,
   QUORATE_PREVIOUS_JOIN_URL: OTHER_URL,

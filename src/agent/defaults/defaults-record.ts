@@ -1,4 +1,4 @@
-/** What a machine chose at its last start, so that the next start chooses the same without asking anybody. */
+/** The settings that a machine chose at its last start, so that the next start chooses the same without asking anybody. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";

@@ -23,7 +23,7 @@ import { type Past, readPast } from "./read-past.ts";
 
 export interface PreparedMachine {
   readonly command: JoinCommand;
-  /** What was chosen, for the operator. Undefined if etcd's settings stay as they are. */
+  /** The chosen settings, to show to the operator. Undefined if etcd's settings stay as they are. */
   readonly chosen: Readonly<Record<string, string>> | undefined;
   /**
    * Creates the files that the command names, and keeps them current until the signal aborts. A real start must hold the

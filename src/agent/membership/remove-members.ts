@@ -18,7 +18,7 @@ export interface Removal {
   readonly token: Reporter["token"];
   readonly cluster: ClusterMembers;
   readonly access: OperatorAccess;
-  /** What to do if the members and the command reject each other's certificates. */
+  /** The advice to print if the members and the command reject each other's certificates. */
   readonly certificateAdvice: string;
   /** Aborts after `timeoutMs`. */
   readonly signal: AbortSignal;

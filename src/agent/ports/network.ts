@@ -25,7 +25,7 @@ export interface MemberNetwork {
   ): Promise<readonly { readonly clusterId: bigint; readonly members: readonly Member[] }[]>;
   /** Whether this very member runs, by its agent's word or by its own metrics. */
   isServing(member: Member): Promise<boolean>;
-  /** What the member's advertised URLs demand of a stranger. A side that does not answer is absent. */
+  /** Connects without a certificate to see how the member's URLs are protected. A side that does not answer is absent. */
   observeProtection(member: Member): Promise<Partial<Protection>>;
   /** Sends nothing yet. */
   openCluster(location: ClusterLocation): OpenCluster;

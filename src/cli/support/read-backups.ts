@@ -19,7 +19,7 @@ export interface BackupKind {
   readonly format: BackupFormat;
   /** Such as "this cluster". */
   readonly owner: string;
-  /** What to do if the destination has no backup of this kind. */
+  /** The advice to print if the destination has no backup of this kind. */
   readonly advice: string;
   readonly headings: readonly string[];
   readonly toCells: (backup: Backup) => readonly string[];

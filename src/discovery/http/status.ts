@@ -57,7 +57,7 @@ export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: 
   return {
     state: stateOf(cluster),
     label: cluster.label,
-    summary: summaryOf(cluster, discovery.systemNow()),
+    summary: summarizeMembers(cluster, discovery.systemNow()),
     size: wantedSizeOf(cluster),
     registered: registeredCount(cluster),
     missing: vacanciesOf(cluster),
@@ -152,7 +152,7 @@ export function optionalTime(ms: number | undefined): string | undefined {
 }
 
 /** Returns a phrase such as `1 of 3 members registered`. @param now Milliseconds since 1970. */
-export function summaryOf(cluster: Cluster, now: number): string {
+export function summarizeMembers(cluster: Cluster, now: number): string {
   const members = currentVoters(cluster).length;
   // The word "complete" would contradict a vacancy or a degraded cluster.
   if (isFollowed(cluster))

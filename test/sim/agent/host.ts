@@ -38,7 +38,7 @@ export class Host implements Place {
   readonly conditions = new Set<Condition>();
   /** The agent reads it at its start. The scheme of `url` plays no part. */
   protection: Protection = { peer: "derived", client: "derived" };
-  /** The agent that answers at the peer port in the place of a member. */
+  /** The agent that answers at the peer port before the member runs. */
   portHolder: Process | undefined;
   address = "";
   url = "";

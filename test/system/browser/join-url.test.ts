@@ -1,4 +1,4 @@
-/** What a hostile discovery service learns if somebody opens the URLs that `quorate new` prints. */
+/** A hostile discovery service must not learn the secret if somebody opens the URLs that `quorate new` prints. */
 import { afterAll, expect, test } from "vitest";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { quorate, serveHttp } from "#test/cli/support/command.ts";

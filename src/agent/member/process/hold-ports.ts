@@ -1,4 +1,4 @@
-/** Listens in the place of a member that does not run yet, so that other machines can test their way to it. */
+/** Listens on a member's ports before it runs, so that other machines can check that they reach them. */
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import type { MemberSettings } from "../agent-settings.ts";

@@ -1,4 +1,4 @@
-/** What a machine checks before it takes a founder's place, and before it starts as one. */
+/** The checks that a machine runs before it takes a founder's place, and before it starts as one. */
 import type { Contact } from "#agent/rules/contact.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { callAgent, checkReachable } from "./call-back.ts";

@@ -1,4 +1,4 @@
-/** What a machine checks before it changes the members of a running cluster, or becomes its proxy. */
+/** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 import type { MemberNetwork } from "#agent/ports/network.ts";
 import { type JoinDecision, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
 import type { Survey } from "#agent/rules/survey.ts";

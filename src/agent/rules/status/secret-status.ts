@@ -1,4 +1,4 @@
-/** What a machine or a command knows about one of its secrets. Pure. */
+/** The status of one secret that a machine or a command holds. Pure. */
 import { abbreviateToken, type Report } from "#wire/signed/messages.ts";
 
 export interface SecretStatus {

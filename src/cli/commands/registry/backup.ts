@@ -122,7 +122,8 @@ async function storeRegistry(values: Values, given: ReadonlySet<string>): Promis
   const store = new BackupStore(await openDestination(values.to), format);
   const folder = mkdtempSync(join(tmpdir(), "quorate-backup-"));
   try {
-    const [file, time] = [join(folder, REGISTRY_FILE), Date.now()];
+    const file = join(folder, REGISTRY_FILE);
+    const time = Date.now();
     const counts = await saveRegistry(values, given, file);
     const name = await store.save({ ...NO_CLUSTER, time }, fileChunks(file), values.keep);
     return `Registry saved in ${store.location} as ${name}: ${counts}`;

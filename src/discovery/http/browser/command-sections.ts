@@ -36,7 +36,7 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
     };
   });
   if (methods.length === 0) return undefined;
-  const advice = adviceOf(cluster);
+  const advice = renderAdvice(cluster);
   // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
   return html`${advice}${tabs("method", "Method", methods)}${renderPlainNotice(cluster, root)}`;
 }
@@ -46,7 +46,7 @@ function renderPlainNotice(cluster: Cluster, root: string): Markup {
   return html`<p class="hint" id="unencrypted">With these commands, ${hasPeerTls ? "client" : "all"} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>`;
 }
 
-function adviceOf({ members }: Cluster): Markup | "" {
+function renderAdvice({ members }: Cluster): Markup | "" {
   return members.some(hasRegistered)
     ? ""
     : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;

@@ -13,7 +13,7 @@ import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { ageText, memberHealth, problemsBanner } from "../browser/health-view.ts";
 import { dateText } from "../browser/time-text.ts";
 import { discoveryUrlOf } from "../key-path.ts";
-import { summaryOf } from "../status.ts";
+import { summarizeMembers } from "../status.ts";
 import { problemOf } from "../token-summary.ts";
 import { listPath, statusBadge } from "./list-page.ts";
 import { idOf } from "./token-catalog.ts";
@@ -51,7 +51,7 @@ export function tokenPage(cluster: Cluster, root: string, notice: Markup | "", n
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summaryOf(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
+<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
 ${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
 ${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && memberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
@@ -106,7 +106,7 @@ function confirmation(
   const [title, id] = [`${verb} ${nameOf(cluster)}?`, idOf(cluster)];
   return {
     title,
-    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summaryOf(cluster, now)}</p><p>${text}</p>
+    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>
 <form method="post" action="${root}admin/${verb.toLowerCase()}?id=${id}" class="actions"><a href="${root}admin/token?id=${id}">Cancel</a>${submit}</form></div>`,
   };
 }

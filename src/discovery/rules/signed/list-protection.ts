@@ -1,4 +1,4 @@
-/** What the members of a signed token have said about the protection of their ports. Pure. */
+/** Lists the protection that a signed token's members have reported for their ports. Pure. */
 import type { Protection, ProtectionLevel, Side } from "#wire/signed/protection.ts";
 import type { Cluster } from "../cluster.ts";
 import { currentMembers } from "./current-members.ts";
