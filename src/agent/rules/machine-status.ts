@@ -22,6 +22,8 @@ export interface MachineStatus extends Contact {
   readonly aside: readonly DataStatus[];
   /** Undefined unless the member's process runs. */
   readonly member?: MemberStatus | undefined;
+  /** Whether the member is being defragmented, or is about to be. Its clients then get no answers. */
+  readonly isDefragmenting?: boolean | undefined;
   readonly faults: readonly MachineFault[];
   /** The cluster's alarms, if the member has just been able to read them. */
   readonly alarms?: readonly ReportedAlarm[] | undefined;
@@ -121,7 +123,15 @@ export interface MemberStatus {
   /** The member's own list, from its peer port. */
   readonly cluster?: ClusterMembers | undefined;
   readonly version?: string | undefined;
+  /** The size of the database's file, which is what the quota limits. */
   readonly dbBytes?: number | undefined;
+  /** About the size that a defragmentation would leave. etcd lowers it only with the next writes after a compaction. */
+  readonly dbInUseBytes?: number | undefined;
+  /** Absent if the member has no quota. */
+  readonly quotaBytes?: number | undefined;
+  /** Also true if an operator has asked for the defragmentation. etcd 3.4 does not reveal it. */
+  readonly isDefragmenting?: boolean | undefined;
+  readonly compactRevision?: number | undefined;
   readonly revision?: number | undefined;
   /** The index of the last log entry that it has applied. */
   readonly appliedIndex?: number | undefined;

@@ -7,7 +7,7 @@ import type { MemberStatus } from "./machine-status.ts";
 
 /** A page has up to 200 KB and is read every few seconds, so it is searched only once. */
 const WANTED_LINES =
-  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals)|mvcc_db|debugging_mvcc_current|network_peer_(?:received|sent)).*/g;
+  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent)).*/g;
 
 export interface PeerTraffic {
   readonly isLeader: boolean;
@@ -25,6 +25,10 @@ export function parseMemberMetrics(page: string, id: bigint): MemberStatus | und
     role: readGauge(metrics, "etcd_server_is_leader") === 1 ? "leader" : otherRole,
     version: /^etcd_server_version\{server_version="([\w.+-]{1,32})"\} 1$/m.exec(metrics)?.[1],
     dbBytes: readGauge(metrics, "etcd_mvcc_db_total_size_in_bytes"),
+    dbInUseBytes: readGauge(metrics, "etcd_mvcc_db_total_size_in_use_in_bytes"),
+    quotaBytes: readGauge(metrics, "etcd_server_quota_backend_bytes") || undefined,
+    isDefragmenting: readGauge(metrics, "etcd_disk_defrag_inflight") === 1 || undefined,
+    compactRevision: readGauge(metrics, "etcd_debugging_mvcc_compact_revision"),
     revision: readGauge(metrics, "etcd_debugging_mvcc_current_revision"),
     appliedIndex: readGauge(metrics, "etcd_server_proposals_applied_total"),
     traffic: {

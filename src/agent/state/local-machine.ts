@@ -38,6 +38,7 @@ export class LocalMachine implements AgentContext {
   activity: Activity = { type: "starting" };
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
+  isDefragmenting = false;
   introducedUrls: AgentContext["introducedUrls"];
   readonly #signal: AbortSignal;
   readonly #faults = new Map<MachineFault["kind"], MachineFault>();
@@ -135,6 +136,7 @@ export class LocalMachine implements AgentContext {
   setProcess(process: MemberProcess | undefined): void {
     this.#process = process;
     this.alarms = undefined;
+    this.isDefragmenting = false;
     this.introducedUrls = undefined;
     this.#member = process && { role: "starting" };
     this.#stored &&= { ...this.#stored, contents: undefined };
@@ -232,6 +234,7 @@ export class LocalMachine implements AgentContext {
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),
       member: this.#member,
+      isDefragmenting: this.isDefragmenting || this.#member?.isDefragmenting,
       faults: [...this.#faults.values()],
       alarms: hasLeader(this.#member) ? this.alarms : undefined,
       contacts: this.addresses.listCallers(clock.now()),

@@ -58,7 +58,11 @@ test("only the last 64 valid IDs are read from the list of members that have lef
 
 test("a member's metrics give its role, version, size and progress", () => {
   const page = `etcd_debugging_mvcc_current_revision 2.000000000007e+12
+etcd_debugging_mvcc_compact_revision 5
+etcd_disk_defrag_inflight 1
 etcd_mvcc_db_total_size_in_bytes 20480
+etcd_mvcc_db_total_size_in_use_in_bytes 16384
+etcd_server_quota_backend_bytes 2.147483648e+09
 etcd_network_peer_received_bytes_total{From="0"} 120
 etcd_server_has_leader 1
 etcd_server_id{server_id="a"} 1
@@ -70,6 +74,10 @@ etcd_server_proposals_applied_total 9
     role: "follower",
     version: "3.6.0-rc.1",
     dbBytes: 20_480,
+    dbInUseBytes: 16_384,
+    quotaBytes: 2 ** 31,
+    isDefragmenting: true,
+    compactRevision: 5,
     revision: 2e12 + 7,
     appliedIndex: 9,
     traffic: { receivedBytes: {}, sendFailures: {} },
