@@ -8,6 +8,7 @@ import type { Problem } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
+import type { BackupStatus } from "../backup/backup-status.ts";
 import type { CallBackRequest, CallBackResult, InspectionQuery } from "../ports/agent-api.ts";
 import type { AgentState, Greeting, RememberedMember } from "../rules/agent-state.ts";
 import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "../rules/attempt.ts";
@@ -235,6 +236,12 @@ const BACKUP_LISTING = defineObject<BackupListing>({
   problem: v.optional(PROSE),
 });
 
+const BACKUP_STATUS = defineObject<BackupStatus>({
+  lastAt: v.optional(TIME),
+  dueAt: TIME,
+  intervalMs: COUNT,
+});
+
 const ACTIVITY = defineObject<Activity>({
   type: v.picklist(["starting", "running", "waiting", "frozen", "failed"]),
   reason: v.optional(PROSE),
@@ -270,6 +277,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   backups: v.optional(BACKUP_LISTING),
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
   takesBackups: v.boolean(),
+  backup: v.optional(BACKUP_STATUS),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
   freeBytes: COUNT,

@@ -3,6 +3,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
+import type { BackupStatus } from "../backup/backup-status.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
@@ -43,6 +44,8 @@ export interface MachineStatus extends Contact {
   readonly backups?: BackupListing | undefined;
   /** Whether the machine has `--backup-to`. */
   readonly takesBackups: boolean;
+  /** Undefined unless backups are expected of this machine. `isBackupOverdue` judges it. */
+  readonly backup?: BackupStatus | undefined;
   /** The current secret, and then the previous one while it is being replaced. */
   readonly secrets?: readonly SecretStatus[] | undefined;
 

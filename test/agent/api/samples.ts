@@ -111,6 +111,7 @@ export const STATUS: MachineStatus = {
     problem: "slow",
   },
   takesBackups: true,
+  backup: { lastAt: 1000, dueAt: 2000, intervalMs: 1000 },
   secrets: [{ id: "e3", succeeds: "01d", hasBackup: true }],
   version: "0.4.0",
   freeBytes: 1e9,

@@ -1,0 +1,27 @@
+/** How up to date a machine's backups are, and the one rule that says when they are overdue. Pure. */
+
+/** A backup that is due gets one more interval to succeed, within these limits. */
+const GRACE_MS = { min: 120_000, max: 3_600_000 };
+
+/** Times are milliseconds since 1970, and are only compared with the same machine's clock. */
+export interface BackupStatus {
+  /** When the cluster's newest backup in this machine's destination was taken. Undefined if there is none yet. */
+  readonly lastAt?: number | undefined;
+  /** When the next backup is due, or has been due since. A restart does not move it. */
+  readonly dueAt: number;
+  readonly intervalMs: number;
+}
+
+/** The part of `MachineStatus` that the rule needs. */
+interface MachineBackups {
+  readonly backup?: BackupStatus | undefined;
+  readonly takesBackups: boolean;
+  readonly time: number;
+}
+
+/** A machine that has lost its `--backup-to` is overdue at once, because no backup is going to come. */
+export function isBackupOverdue({ backup, takesBackups, time }: MachineBackups): boolean {
+  if (backup === undefined) return false;
+  const graceMs = Math.min(Math.max(backup.intervalMs, GRACE_MS.min), GRACE_MS.max);
+  return !takesBackups || time > backup.dueAt + graceMs;
+}
