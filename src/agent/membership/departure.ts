@@ -12,15 +12,26 @@ import type { JoinLock, RunningCluster } from "../rules/survey.ts";
 import type { JoinClock } from "../support/wait-log.ts";
 import { locked, poll, validMs } from "./replacement.ts";
 
-/** An election makes members look unhealthy for a moment, so a refusal must last this long. */
-const REFUSAL_MS = 3000;
+/** An election makes members look unhealthy for a moment, so a refusal or a member's silence must last this long. */
+const CERTAIN_MS = 3000;
 
 /** Only `roster` opens a connection. The errors are those of RunningCluster. */
 export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remove"> {
   roster(): Promise<Roster>;
   moveLeader(id: bigint, timeoutMs: number): Promise<void>;
   /** Records that the member leaves on purpose, so that its machine does not join again. */
-  markLeft(id: bigint): Promise<void>;
+  markLeft(member: Member): Promise<void>;
+  /** Whether `markLeft` has recorded a member with this name or hexadecimal ID. */
+  remembersLeft(name: string): Promise<boolean>;
+}
+
+export interface LeaveRequest {
+  /** A member's name, or its ID in hex. */
+  readonly name: string;
+  /** Whether the name comes from the member's own disk, and so is no typo. */
+  readonly isOwn?: boolean;
+  /** Returns the token's size, if it is known. Undefined if the removal is forced. */
+  readonly readSize: (() => Promise<number | undefined>) | undefined;
 }
 
 export interface DepartureEvents {
@@ -33,14 +44,18 @@ export class Departure {
   readonly #cluster: ShrinkingCluster;
   readonly #clock: JoinClock;
   readonly #events: DepartureEvents;
-  readonly #urgentAtMs: number;
+  readonly #endMs: number;
+  #urgentAtMs: number;
+  /** Since when the leaving member has neither answered this machine nor sent anything to this leader. */
+  #silence: { readonly evidence: string; readonly sinceMs: number } | undefined;
 
-  /** @param clock Its `sleep` sets the time limit, by rejecting. @param patienceMs The time until a removal is urgent. */
-  constructor(cluster: ShrinkingCluster, clock: JoinClock, events: DepartureEvents, patienceMs: number) {
+  /** @param clock Its `sleep` enforces `timeoutMs`, by rejecting. A removal becomes urgent after half of that time. */
+  constructor(cluster: ShrinkingCluster, clock: JoinClock, events: DepartureEvents, timeoutMs: number) {
     this.#cluster = cluster;
     this.#clock = clock;
     this.#events = events;
-    this.#urgentAtMs = clock.now() + patienceMs;
+    this.#endMs = clock.now() + timeoutMs;
+    this.#urgentAtMs = clock.now() + timeoutMs / 2;
   }
 
   /** Waits until the cluster has a quorum and accepts the credentials. Changes nothing. */
@@ -50,38 +65,62 @@ export class Departure {
 
   /**
    * The name is resolved once, because a waiting machine with the same name may take the place.
-   * @param name A member's name, or its ID in hex.
-   * @returns the members instead, if none has that name. @throws RefusedError
+   * @returns the members instead, if that member is gone already. @throws RefusedError
    */
-  async leave(name: string): Promise<readonly Member[] | undefined> {
+  async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly Member[] | undefined> {
     const { members } = await this.roster();
     const [member, ...twins] = members.filter((each) => each.name === name || formatId(each.id) === name);
-    if (member === undefined) return members;
+    if (member === undefined) {
+      if (!isOwn) await this.#checkLeft(name, members);
+      return members;
+    }
     if (twins.length > 0)
       throw new RefusedError(
         "duplicate_name",
         `${[member, ...twins].map(labelOf).join(" and ")} have the same name`,
         { advice: "set --name to one of the IDs" },
       );
-    await this.#reach({ id: member.id });
+    // The token may be resized while the command waits.
+    await this.#reach(async () => ({
+      id: member.id,
+      wantedSize: readSize && ((await readSize()) ?? "unknown"),
+    }));
     return undefined;
+  }
+
+  async #checkLeft(name: string, members: readonly Member[]): Promise<void> {
+    const hasLeft = await this.#poll(async () => {
+      await this.#cluster.roster();
+      return this.#cluster.remembersLeft(name);
+    });
+    if (hasLeft) return;
+    throw new RefusedError(
+      "member_unknown",
+      `${name} is not a member, and no member has left under that name`,
+      {
+        advice: `set --name to one of ${members.map(labelOf).toSorted().join(", ")}`,
+      },
+    );
   }
 
   /** The token must have the size already, or waiting machines take the places. @throws RefusedError */
   shrink(size: number): Promise<void> {
-    return this.#reach({ size });
+    return this.#reach(() => Promise.resolve({ size }));
   }
 
-  async #reach(goal: Goal): Promise<void> {
+  async #reach(readGoal: () => Promise<Goal>): Promise<void> {
     let refusedAtMs: number | undefined;
     await this.#poll(async () => {
+      const goal = await readGoal();
       for (;;) {
         const decision = this.#decide(goal, await this.#cluster.roster());
         const nowMs = this.#clock.now();
         refusedAtMs = decision.type === "refuse" ? (refusedAtMs ?? nowMs) : undefined;
-        if (decision.type === "refuse" && nowMs - (refusedAtMs ?? nowMs) >= REFUSAL_MS)
+        if (decision.type === "refuse" && nowMs - (refusedAtMs ?? nowMs) >= CERTAIN_MS)
           throw new RefusedError("removal_refused", decision.reason);
-        if ("reason" in decision) throw new EnvironmentError("unavailable", decision.reason);
+        // A long wait for a successor must not use up the time for handing over the leadership.
+        if (decision.type === "hold") this.#urgentAtMs = (nowMs + this.#endMs) / 2;
+        if ("reason" in decision) throw toWait(decision);
         // Only the lock proves that no machine is about to join with the former size.
         if (decision.type === "done" && "id" in goal) return true;
         if (await locked(this.#cluster, (lock) => this.#step(goal, lock))) return true;
@@ -94,12 +133,12 @@ export class Departure {
     const startMs = this.#clock.now();
     const seen = await this.#cluster.roster();
     const decision = this.#decide(goal, seen);
-    if ("reason" in decision) throw new EnvironmentError("unavailable", decision.reason);
+    if ("reason" in decision) throw toWait(decision);
     // Joining machines restore the number of voters in the record.
     const record = "size" in goal ? seen.record && { ...seen.record, voters: 0 } : seen.record;
     // A learner that is only in the way has not left on purpose, so its machine may join again.
     const isChosen = decision.type === "remove" && ("size" in goal || decision.member.id === goal.id);
-    if (isChosen) await this.#cluster.markLeft(decision.member.id);
+    if (isChosen) await this.#cluster.markLeft(decision.member);
     await lock.write(record?.step === "done" && record.voters === 0 ? undefined : record);
     if (decision.type === "done") return true;
     const { type, member } = decision;
@@ -117,10 +156,27 @@ export class Departure {
   }
 
   #decide(goal: Goal, seen: Roster): LeaveDecision {
-    return decideLeave(goal, seen, this.#clock.now() >= this.#urgentAtMs);
+    const isUrgent = this.#clock.now() >= this.#urgentAtMs;
+    // A dead member is no copy of the data, so its removal costs none.
+    const isDead = "id" in goal && this.#watchSilence(goal.id, seen) >= CERTAIN_MS;
+    return decideLeave(isDead ? { id: goal.id } : goal, seen, isUrgent);
+  }
+
+  /** @returns for how long the member has been silent. */
+  #watchSilence(id: bigint, { healthy, leaderId, receivedBytes }: Roster): number {
+    const nowMs = this.#clock.now();
+    const evidence = `${leaderId} ${receivedBytes?.get(id)}`;
+    if (healthy.has(id)) this.#silence = undefined;
+    else if (this.#silence?.evidence !== evidence) this.#silence = { evidence, sinceMs: nowMs };
+    return nowMs - (this.#silence?.sinceMs ?? nowMs);
   }
 
   #poll<T>(attempt: () => Promise<T>): Promise<T> {
     return poll(this.#clock, (error) => this.#events.waits(error), attempt);
   }
+}
+
+function toWait(decision: Extract<LeaveDecision, { reason: string }>): EnvironmentError {
+  const options = decision.type === "hold" ? { advice: decision.advice } : {};
+  return new EnvironmentError("unavailable", decision.reason, options);
 }

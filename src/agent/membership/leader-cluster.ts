@@ -3,6 +3,7 @@
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { requestMember } from "#wire/client/http-client.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -11,12 +12,15 @@ import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { votersOf } from "../rules/decide-join.ts";
 import type { Roster } from "../rules/decide-leave.ts";
-import { LEFT_KEY, withLeft } from "../rules/join-record.ts";
+import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/join-record.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
+import { parseMemberMetrics, toPeerTraffic } from "../rules/peer-traffic.ts";
 import type { JoinLock } from "../rules/survey.ts";
 import type { ShrinkingCluster } from "./departure.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";
+
+const METRICS_TIMEOUT_MS = 2000;
 
 export class LeaderCluster implements ShrinkingCluster {
   readonly #clusterId: bigint;
@@ -46,7 +50,15 @@ export class LeaderCluster implements ShrinkingCluster {
       const seen = await this.link.read();
       this.#members = seen.members;
       this.#leaderId = seen.leaderId;
-      if (seen.leaderId === this.link.memberId) return { ...seen, healthy: await this.#healthy() };
+      if (seen.leaderId === this.link.memberId) {
+        const healthy = await this.#healthy();
+        const isComplete = votersOf(seen).every(({ id }) => healthy.has(id));
+        return {
+          ...seen,
+          healthy,
+          receivedBytes: isComplete ? undefined : await this.#readReceived(seen.leaderId),
+        };
+      }
       // A lock that was taken through this connection can no longer allow a change.
       this.link.failure = "the leader has changed";
       if (isSecond)
@@ -73,8 +85,15 @@ export class LeaderCluster implements ShrinkingCluster {
     await this.link.call(problem, Maintenance.MoveLeader, { targetId }, timeoutMs);
   }
 
-  async markLeft(id: bigint): Promise<void> {
-    await this.link.put(LEFT_KEY, withLeft(await this.link.get(LEFT_KEY), id));
+  async markLeft({ id, name }: Member): Promise<void> {
+    const { link } = this;
+    if (name !== "") await link.put(LEFT_NAMES_KEY, withLeftName(await link.get(LEFT_NAMES_KEY), name));
+    await link.put(LEFT_KEY, withLeft(await link.get(LEFT_KEY), id));
+  }
+
+  async remembersLeft(name: string): Promise<boolean> {
+    const values = [await this.link.get(LEFT_KEY), await this.link.get(LEFT_NAMES_KEY)];
+    return values.some((value) => value.split(" ").includes(encodeURIComponent(name)));
   }
 
   close(): void {
@@ -122,6 +141,14 @@ export class LeaderCluster implements ShrinkingCluster {
     await Promise.all(this.#members.map(check));
     this.#answering = healthy;
     return healthy;
+  }
+
+  /** A member that this machine cannot reach may still talk to the leader. */
+  async #readReceived(leaderId: bigint): Promise<Roster["receivedBytes"]> {
+    const options = { tls: this.#access.tls.options, timeoutMs: METRICS_TIMEOUT_MS };
+    const request = { method: "GET", path: "/metrics" } as const;
+    const page = await requestMember(this.link.connection.endpoint, request, options).catch(() => undefined);
+    return toPeerTraffic(page && parseMemberMetrics(page.body, leaderId))?.receivedBytes;
   }
 
   /** Sends no password. @returns a connection to a server that has the member's IDs, and a leader. */

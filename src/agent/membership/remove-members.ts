@@ -16,6 +16,8 @@ import { LeaderCluster } from "./leader-cluster.ts";
 
 export interface Removal {
   readonly token: Reporter["token"];
+  /** Leaves the report to the members, because the service is not to be asked. */
+  readonly skipsReport?: boolean;
   readonly cluster: ClusterMembers;
   readonly access: OperatorAccess;
   /** The advice to print if the members and the command reject each other's certificates. */
@@ -52,7 +54,7 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
   };
   return closing(cluster, signal, async () => {
     try {
-      return await work(new Departure(cluster, clockUntil(signal), events, timeoutMs / 2));
+      return await work(new Departure(cluster, clockUntil(signal), events, timeoutMs));
     } catch (error) {
       if (!signal.aborted) throw error;
       const advice =
@@ -66,7 +68,7 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
       );
     } finally {
       const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
-      if (hasRemoved)
+      if (hasRemoved && !removal.skipsReport)
         await reportCluster({
           token,
           readCluster: read,

@@ -23,10 +23,14 @@ export interface AgentAccess {
 /** @throws UsageError; RefusedError or EnvironmentError if a file or the directory that a flag names is unusable. */
 export async function openAgentAccess(
   key: TokenKey,
-  values: PeerTlsValues & { readonly machine?: readonly string[]; readonly dataDir?: string },
+  values: PeerTlsValues & {
+    readonly machine?: readonly string[];
+    readonly dataDir?: string;
+    readonly allowsStoppedAgent?: boolean;
+  },
 ): Promise<AgentAccess> {
   const { dataDir, machine = [] } = values;
-  const local = findLocalAgent(key, dataDir);
+  const local = findLocalAgent(key, dataDir, values.allowsStoppedAgent);
   const files = choosePeerFiles(values, local?.record);
   let tls: Promise<CallerTls> | undefined;
   const openTls = (): Promise<CallerTls> => (tls ??= openOperatorTls(files, key, silentLogger));

@@ -19,15 +19,17 @@ const PACKAGED_DATA_DIR = "/var/lib/quorate-member";
 
 /**
  * @param dataDir The value of `--data-dir`, where an agent must run. If it is empty, the usual directory is tried.
+ * @param mayBeStopped Accepts a `dataDir` in which an agent has run.
  * @throws EnvironmentError agent_unreachable or RefusedError other_cluster, but only for `dataDir`.
  */
-export function findLocalAgent(key: TokenKey, dataDir = ""): LocalAgent | undefined {
+export function findLocalAgent(key: TokenKey, dataDir = "", mayBeStopped = false): LocalAgent | undefined {
   const directory = dataDir || process.env["ETCD_DATA_DIR"] || findPackagedDirectory(key);
   if (directory === undefined) return undefined;
   const record = readPortRecord(directory);
   const socketError = checkSocket(directory);
   const isOther = record !== undefined && !key.matchesAny([record.token, record.previousToken]);
-  if (dataDir !== "" && socketError !== undefined) throw socketError;
+  const isStopped = record !== undefined && codeOf(socketError?.cause) === "ENOENT";
+  if (dataDir !== "" && socketError !== undefined && !(mayBeStopped && isStopped)) throw socketError;
   if (dataDir !== "" && isOther)
     throw new RefusedError("other_cluster", `the agent in ${dataDir} has another join URL`, {
       advice: "use the join URL that it was started with, or leave out --data-dir",

@@ -5,6 +5,7 @@ import { EnvironmentError, isExpected, RefusedError, toProblem } from "#lib/erro
 import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import { findMachines, type Hints, readHints } from "../recovery/find-machines.ts";
+import type { Contact } from "../rules/contact.ts";
 import { type ClusterMembers, hasLeader, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 import type { AgentAccess } from "./agent-access.ts";
@@ -15,12 +16,16 @@ const POLL_INTERVAL_MS = 1000;
 export interface ClusterLocation extends ClusterMembers {
   /** One for each member whose protection is known. */
   readonly protections: readonly Protection[];
+  /** The token's size, as the report has it or as the agent last read it. */
+  readonly size?: number | undefined;
 }
 
 export interface ClusterSearch {
   /** Undefined if the service is not to be asked. */
   readonly token: Pick<SignedToken, "read"> | undefined;
   readonly agents: Pick<AgentAccess, "network" | "addresses" | "local">;
+  /** More machines to ask if the service names none that helps. */
+  readonly contacts?: readonly Contact[] | undefined;
   readonly signal: AbortSignal;
   /** How long to wait for founders that have not formed their cluster yet. */
   readonly waitMs: number;
@@ -42,7 +47,8 @@ export async function locateCluster(search: ClusterSearch): Promise<ClusterLocat
   if (nearby !== undefined) return nearby;
   for (let round = 0; ; round++) {
     const hints: Hints = token === undefined ? { contacts: [] } : await readHints(token);
-    const { report, contacts } = hints;
+    const { report } = hints;
+    const contacts = [...hints.contacts, ...(search.contacts ?? [])];
     const reported = report && describeReport(report);
     if (reported !== undefined && (isCurrent === undefined || (await isCurrent(reported)))) return reported;
     const survey = await findMachines({ ...agents, contacts, date: Date.now, signal });
@@ -56,17 +62,20 @@ export async function locateCluster(search: ClusterSearch): Promise<ClusterLocat
   }
 }
 
-function describeReport({ clusterId, members, health }: Report): ClusterLocation {
+function describeReport({ clusterId, members, health, size }: Report): ClusterLocation {
   return {
     clusterId,
     members,
+    size,
     protections: health?.members.flatMap(({ protection }) => protection ?? []) ?? [],
   };
 }
 
 function describeMachine(machine: MachineStatus | undefined): ClusterLocation | undefined {
-  const { member, protection } = machine ?? {};
-  return member?.cluster && { ...member.cluster, protections: protection === undefined ? [] : [protection] };
+  const { member, protection, size } = machine ?? {};
+  return (
+    member?.cluster && { ...member.cluster, size, protections: protection === undefined ? [] : [protection] }
+  );
 }
 
 /** A member without a leader may have missed changes, so its answer does not count here. */

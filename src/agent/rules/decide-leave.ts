@@ -1,5 +1,6 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 import type { Member } from "#etcd/members/member.ts";
+import { plural } from "#lib/plural.ts";
 import { labelOf, sharesUrl, votersOf } from "./decide-join.ts";
 import type { JoinRecord } from "./join-record.ts";
 
@@ -12,22 +13,34 @@ export interface Roster {
   readonly leaderId: bigint;
   /** The members that answered this machine. A voter must also have a leader. */
   readonly healthy: ReadonlySet<bigint>;
+  /** The leader's count of bytes from each peer. It is read only while a voter is not healthy, and may be unavailable. */
+  readonly receivedBytes?: ReadonlyMap<bigint, number> | undefined;
 }
 
 /** Removes one member, or as many as exceed a size. */
-export type Goal = { readonly id: bigint } | { readonly size: number };
+export type Goal = Leaver | { readonly size: number };
+
+export interface Leaver {
+  readonly id: bigint;
+  /** The token's size, for which the removal waits. Absent if the removal is forced, or if the member is dead. */
+  readonly wantedSize?: number | "unknown" | undefined;
+}
 
 export type LeaveDecision =
   | { readonly type: "done" }
   | { readonly type: "wait" | "refuse"; readonly reason: string }
+  /** The cluster already lacks a copy of its data. */
+  | { readonly type: "hold"; readonly reason: string; readonly advice: string }
   | { readonly type: "remove" | "elect"; readonly member: Member };
 
-/** @param isUrgent Skips the steps that only avoid a disturbance, because the machine is about to stop. */
+/** @param isUrgent Skips the steps that only avoid a disturbance, because the machine is about to stop. It costs no copy. */
 export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveDecision {
   const member = "id" in goal ? seen.members.find(({ id }) => id === goal.id) : surplusOf(goal.size, seen);
   if (member === undefined) return { type: "done" };
   if (seen.alarm !== undefined) return { type: "refuse", reason: seen.alarm };
   if (member.isLearner) return { type: "remove", member };
+  const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : undefined;
+  if (hold !== undefined) return hold;
   const learner = joiningLearner(seen);
   if (learner !== undefined && !isUrgent)
     return { type: "wait", reason: `learner ${labelOf(learner)} is joining` };
@@ -42,6 +55,43 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   if (isLearnerLost && healthy.length <= (others.length + 1) / 2) return { type: "remove", member: learner };
   if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
   return { type: "remove", member };
+}
+
+/** Each voter is a copy of the data, so a member leaves only a complete cluster, and at most one place is ever open. */
+function holdForCopies(
+  member: Member,
+  wantedSize: Leaver["wantedSize"],
+  seen: Roster,
+): LeaveDecision | undefined {
+  if (wantedSize === undefined) return undefined;
+  const voters = votersOf(seen);
+  const others = voters.filter(({ id }) => id !== member.id);
+  const down = others.filter(({ id }) => !seen.healthy.has(id));
+  const copies = others.length - down.length;
+  const hold = (cause: string, advice: string): LeaveDecision => ({
+    type: "hold",
+    reason: `${cause}, so without ${labelOf(member)} only ${plural(copies, "healthy member")} would have the data`,
+    // The flag does not override the quorum.
+    advice: copies > others.length / 2 ? `${advice}; to leave anyway, set --force` : advice,
+  });
+  if (down.length > 0)
+    return hold(
+      `${down.map(labelOf).join(" and ")} ${down.length === 1 ? "is" : "are"} not healthy`,
+      "first start, replace or remove each member that is down",
+    );
+  if (wantedSize === "unknown")
+    return hold(
+      "the token's size is unknown and a place may be open",
+      "run the command where it reaches the discovery service",
+    );
+  const size = Math.max(wantedSize, seen.record?.voters ?? 0);
+  if (voters.length >= size) return undefined;
+  const learner = joiningLearner(seen);
+  const count = `the cluster has ${voters.length} of ${size} voting members`;
+  return hold(
+    learner === undefined ? count : `${count} while learner ${labelOf(learner)} is joining`,
+    "start another machine, or run `quorate status` to see why a new one does not join",
+  );
 }
 
 /** A joining machine goes first, then an unhealthy member, and then the last name, as in a StatefulSet. */

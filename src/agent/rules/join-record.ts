@@ -8,6 +8,8 @@ export const JOIN_LOCK_KEY = "/_quorate/join/lock";
 export const JOIN_RECORD_KEY = "/_quorate/join/record";
 /** The IDs of the members that were removed on purpose, in hex, separated by spaces and oldest first. */
 export const LEFT_KEY = "/_quorate/left";
+/** The names of those members, percent-encoded and in the same form. They tell a repeated command from a typo. */
+export const LEFT_NAMES_KEY = "/_quorate/left-names";
 
 /** Older IDs are forgotten, so such a member counts as replaced. */
 const LEFT_MAX = 64;
@@ -34,7 +36,17 @@ export function parseJoinRecord(text: string): JoinRecord | undefined {
 
 /** Adds an ID to the value of LEFT_KEY. */
 export function withLeft(value: string, id: bigint): string {
-  return [...new Set([...value.split(" ").filter(Boolean), formatId(id)])].slice(-LEFT_MAX).join(" ");
+  return withWord(value, formatId(id));
+}
+
+/** Adds a name to the value of LEFT_NAMES_KEY. */
+export function withLeftName(value: string, name: string): string {
+  return withWord(value, encodeURIComponent(name));
+}
+
+function withWord(value: string, word: string): string {
+  const others = value.split(" ").filter((each) => each !== "" && each !== word);
+  return [...others, word].slice(-LEFT_MAX).join(" ");
 }
 
 /** Returns the IDs in the value of LEFT_KEY. An application can write that key too, so anything else is ignored. */

@@ -2,11 +2,11 @@
 
 import { readStateFile } from "#agent/jobs/state-file.ts";
 import { removeMembers } from "#agent/membership/remove-members.ts";
-import type { LocalAgent } from "#agent/operator/local-agent.ts";
-import { locateCluster } from "#agent/operator/locate-cluster.ts";
+import { type ClusterLocation, type ClusterSearch, locateCluster } from "#agent/operator/locate-cluster.ts";
+import type { RememberedMember } from "#agent/rules/agent-state.ts";
 import { labelOf } from "#agent/rules/decide-join.ts";
-import { UsageError } from "#lib/errors.ts";
-import { text } from "#lib/flags/flags.ts";
+import { isExpected, UsageError } from "#lib/errors.ts";
+import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
@@ -20,15 +20,21 @@ Usage: quorate leave [--name NAME] [FLAGS]
 It moves the leadership away from the member, removes the member, and reports that to the token.
 The token keeps its size, so a waiting machine takes the place at once. The removed member exits, and does not join again.
 
+To keep enough copies of the data, it waits while an earlier place is still open or another member is down. A dead member is
+removed without that wait. Even with --force, it refuses to remove a member without which the others would have no quorum.
+
 Run it on any machine that reaches the members' client URLs. It is safe to repeat.
 Without --name, it removes this machine's own member, which needs root or the member's user.
-It refuses to remove a member without which the others would have no quorum.
+While the discovery service is down, run it as root on a member, or set --machine.
 
-Exit codes: 0 the cluster no longer has that member, 1 refused or not finished in time, 2 bad usage.
+Exit codes: 0 the member has left, now or earlier, 1 refused, unknown name or not finished in time, 2 bad usage.
 `;
 
 const OPEN_TOKEN =
   "--discovery is an open token, which does not follow its cluster; get a join URL with `quorate adopt`, or use `etcdctl member remove`";
+
+/** While the command waits, it reads the token's size this often. */
+const SIZE_VALID_MS = 10_000;
 
 export const leave = defineCommand({
   flags: {
@@ -37,6 +43,9 @@ export const leave = defineCommand({
         ...text("name or ID of the member; defaults to this machine's", "", "NAME"),
         variablePrefix: "ETCD_",
       },
+      force: withoutVariable(
+        boolean("leave even if an earlier place is still open or another member is down"),
+      ),
     },
     ...AGENT_FLAGS,
     ...removalFlags("1m"),
@@ -44,24 +53,31 @@ export const leave = defineCommand({
   help: HELP,
   examples: [
     "# Retire a machine\nquorate leave --name infra3",
-    "# In a termination hook on the machine itself\nquorate leave --timeout 25s",
+    "# In a termination hook on the machine itself\nquorate leave --timeout 10m",
+    "# On a machine that stops in two minutes in any case\nquorate leave --timeout 80s || quorate leave --force --timeout 25s",
   ],
   async run(values, _args, { given }) {
     // A script's unset variable must not remove this machine's member.
     if (given.has("name") && values.name === "") throw new UsageError("--name is empty");
     const signal = deadlineAfter(values.timeout);
-    const agents = await openAgents(values, signal, OPEN_TOKEN);
-    const { token, local } = agents;
-    const name = values.name || readOwnId(local);
-    const cluster = await locateCluster({
-      token: agents.usesService ? token : undefined,
+    // The agent exits once its member has left, and the command may be repeated after that.
+    const agents = await openAgents({ ...values, allowsStoppedAgent: true }, signal, OPEN_TOKEN);
+    const { token, local, usesService } = agents;
+    const isOwn = values.name === "";
+    const own = local && readOwnMember(local.dataDir, isOwn);
+    const name = values.name || getOwnId(own);
+    const search = {
+      token: usesService ? token : undefined,
       agents,
+      contacts: own?.members,
       signal,
       waitMs: 0,
       note: printNote,
-    });
-    const removal = await openRemoval({ token, cluster, signal }, values, local);
-    const others = await removeMembers(removal, (departure) => departure.leave(name));
+    };
+    const cluster = await locateCluster(search);
+    const removal = await openRemoval({ token, cluster, signal, skipsReport: !usesService }, values, local);
+    const readSize = values.force ? undefined : followSize(search, cluster);
+    const others = await removeMembers(removal, (departure) => departure.leave({ name, isOwn, readSize }));
     if (others !== undefined) {
       const line = `${name} is not a member; the cluster has ${others.map(labelOf).toSorted().join(", ")}`;
       process.stdout.write(`${printable(line)}\n`);
@@ -70,10 +86,34 @@ export const leave = defineCommand({
   },
 });
 
+/** Returns the size that was last found, and looks again in the background, so that a slow service delays no step. */
+function followSize(search: ClusterSearch, first: ClusterLocation): () => Promise<number | undefined> {
+  let { size } = first;
+  let readAtMs = performance.now();
+  const refresh = async (): Promise<void> => {
+    readAtMs = performance.now();
+    const found = await locateCluster(search).catch(() => undefined);
+    if (found?.clusterId === first.clusterId) size = found.size ?? size;
+  };
+  return () => {
+    if (performance.now() - readAtMs >= SIZE_VALID_MS) void refresh();
+    return Promise.resolve(size);
+  };
+}
+
+/** With --name, the agent's state only adds machines to ask, so it need not be readable. */
+function readOwnMember(dataDir: string, isNeeded: boolean): RememberedMember | undefined {
+  try {
+    return readStateFile(dataDir).member;
+  } catch (error) {
+    if (isNeeded || !isExpected(error)) throw error;
+    return undefined;
+  }
+}
+
 /** An ID cannot match a replacement that has taken this machine's name. */
-function readOwnId(local: LocalAgent | undefined): string {
-  const id = local && readStateFile(local.dataDir).member?.memberId;
-  if (id !== undefined) return id;
+function getOwnId(own: RememberedMember | undefined): string {
+  if (own !== undefined) return own.memberId;
   throw new UsageError("--name is missing: set it to the name of the member that leaves", {
     advice:
       "on that member's own machine, root needs no name, but needs --data-dir unless the packaged unit runs it",

@@ -60,7 +60,7 @@ const OPEN_TOKEN =
 
 /** Sends nothing yet. @throws the errors of `signedTokenAt` and `openAgentAccess`. */
 export async function openAgents(
-  values: AgentValues & { readonly accessKeyFile?: string },
+  values: AgentValues & { readonly accessKeyFile?: string; readonly allowsStoppedAgent?: boolean },
   signal: AbortSignal,
   ifOpen = OPEN_TOKEN,
 ): Promise<Agents> {

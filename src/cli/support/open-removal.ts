@@ -9,7 +9,7 @@ import { printNote } from "./command.ts";
 
 /** @throws UsageError, or EnvironmentError for an unusable file. */
 export async function openRemoval(
-  target: Pick<Removal, "cluster" | "signal"> & { readonly token: SignedToken },
+  target: Pick<Removal, "cluster" | "signal" | "skipsReport"> & { readonly token: SignedToken },
   values: Credentials & { readonly timeout: number },
   local?: LocalAgent,
 ): Promise<Removal> {

@@ -13,6 +13,8 @@ test.for([
   vi.spyOn(LeaderCluster.prototype, "roster").mockRejectedValue(new EnvironmentError(code, "it failed"));
   const stop = new AbortController();
   const removal = { cluster: report(0, 1), signal: stop.signal, timeoutMs: 1000, note: () => stop.abort() };
-  const leaving = removeMembers(removal as unknown as Removal, (departure) => departure.leave("m1"));
+  const leaving = removeMembers(removal as unknown as Removal, (departure) =>
+    departure.leave({ name: "m1", readSize: undefined }),
+  );
   await expect(leaving).rejects.toThrow(advice);
 });

@@ -70,14 +70,18 @@ test("a member still leaves after the learner that was in its way, and only the 
     roster: () => Promise.resolve(roster),
     tryLock: () => Promise.resolve({ write: () => Promise.resolve(), release: () => Promise.resolve() }),
     moveLeader: () => Promise.resolve(),
-    markLeft: (id) => Promise.resolve(void marked.push(id)),
+    markLeft: ({ id }) => Promise.resolve(void marked.push(id)),
+    remembersLeft: () => Promise.resolve(false),
     remove: (id) => {
       roster = { ...roster, members: roster.members.filter((member) => member.id !== id) };
       return Promise.resolve();
     },
   };
   const events = { waits: () => {}, elected: () => {}, removed: () => {} };
-  await new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0).leave("a");
+  await new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0).leave({
+    name: "a",
+    readSize: undefined,
+  });
   expect(roster.members.map(({ name }) => name)).toEqual(["b"]);
   expect(marked).toEqual([1n]);
 });
@@ -103,7 +107,9 @@ test("a name that two members have removes neither", async () => {
   const cluster = { roster: () => Promise.resolve(rosterOf("a a b*")) } as ShrinkingCluster;
   const events = { waits: () => {}, elected: () => {}, removed: () => {} };
   const departure = new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0);
-  await expect(departure.leave("a")).rejects.toThrow("a (1) and a (2) have the same name");
+  await expect(departure.leave({ name: "a", readSize: undefined })).rejects.toThrow(
+    "a (1) and a (2) have the same name",
+  );
 });
 
 test("the cluster remembers the last 64 members that have left, each once", () => {
@@ -122,4 +128,38 @@ test("a learner without a join record does not delay a removal", () => {
 
 test("an urgent removal ignores a learner that has never started, because nobody promotes it", () => {
   expect(decide({ id: 1n }, "a b* !", true)).toBe("remove a");
+});
+
+test.for([
+  ["a b* c", 3, "remove a"],
+  ["a b* c d", 3, "remove a"],
+  ["a? b*", 3, "remove a"],
+  ["a*", 1, "refuse a (1) is the only voting member"],
+  ["a b*", 3, "hold the cluster has 2 of 3 voting members, so without a (1) only 1 healthy member would"],
+  ["a b* c?", 3, "hold the cluster has 2 of 3 voting members, so"],
+  ["a b* c+", 3, "hold the cluster has 2 of 3 voting members while learner c (3) is joining"],
+  ["a b* c d e-", 5, "hold e (5) is not healthy, so without a (1) only 3 healthy members"],
+  ["a b* c", "unknown", "hold the token's size is unknown"],
+] as const)(
+  "even an urgent removal from %s keeps the copies for size %s: %s",
+  ([members, wantedSize, step]) => {
+    expect(decide({ id: 1n, wantedSize }, members, true)).toContain(step);
+  },
+);
+
+test("a cluster that was grown by hand keeps the size in its record", () => {
+  const record = { step: "done", name: "", peerUrls: [], voters: 5 } as const;
+  expect(decideLeave({ id: 1n, wantedSize: 3 }, { ...rosterOf("a b* c d"), record }, false).type).toBe(
+    "hold",
+  );
+});
+
+test.for([
+  ["a b*", true],
+  ["a b* c-", false],
+  ["a*", false],
+] as const)("a removal from %s advises --force only if that would work", ([members, works]) => {
+  const decision = decideLeave({ id: 1n, wantedSize: 3 }, rosterOf(members), false);
+  expect("advice" in decision && decision.advice.includes("--force")).toBe(works);
+  expect(decide({ id: 1n }, members).startsWith("refuse")).toBe(!works);
 });

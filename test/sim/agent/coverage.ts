@@ -77,6 +77,7 @@ export const AGENT_STATES = [
   "left",
   "leader moved",
   "leave rejected",
+  "leave held",
   "moved aside",
   "backup taken",
   "backup turn contended",

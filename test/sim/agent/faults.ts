@@ -112,7 +112,12 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
     });
   },
   proxied: suffer("proxied"),
-  leave: ({ world, host }) => new Operator(world, "carol").leave(host.name),
+  leave({ world, host, some }) {
+    const { random } = world;
+    const flags = { force: random.chance(400), machine: random.chance(300) ? host : undefined };
+    const leavers = random.chance(300) ? some : [host];
+    return Promise.all(leavers.map(({ name }) => new Operator(world, "carol").leave(name, flags)));
+  },
   resize: ({ world }) => new Operator(world, "carol").resize(world.random.between(1, 5)),
   serviceDown({ world: { service }, later }) {
     service.isDown = true;

@@ -4,6 +4,7 @@ import type { AgentNetwork } from "#agent/ports/network.ts";
 import { readHints } from "#agent/recovery/find-machines.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { FullPlan } from "#agent/rules/confirm-plan.ts";
+import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import type { RecoveryDecision } from "#agent/rules/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
 import type { SilentMember } from "#agent/rules/silent-members.ts";
@@ -29,6 +30,13 @@ export interface Command extends Partial<Omit<RecoveryRequest, "report">> {
   /** Runs while the operator reads the plan. */
   readonly beforeYes?: (plan: FullPlan) => unknown;
 }
+
+interface LeaveFlags {
+  readonly force?: boolean;
+  readonly machine?: Host | undefined;
+}
+
+type Location = ClusterMembers & { readonly size?: number | undefined };
 
 export interface CommandResult {
   readonly output: string;
@@ -116,11 +124,15 @@ export class Operator implements Place {
     return { output, error, decision };
   }
 
-  /** `quorate leave` */
-  leave(name: string): Promise<CommandResult["error"]> {
-    return this.#run(`leave ${name}`, (process) =>
-      this.#depart(process, 0, (departure) => departure.leave(name)),
-    );
+  /** `quorate leave`. With a machine, it asks that machine's agent instead of the service. */
+  leave(name: string, { force = false, machine }: LeaveFlags = {}): Promise<CommandResult["error"]> {
+    return this.#run(`leave ${name}${force ? " --force" : ""}`, async (process) => {
+      const cluster = await this.#locate(process, machine);
+      if (cluster === undefined) return;
+      const readSize = force ? undefined : () => Promise.resolve(cluster.size);
+      const check = { size: 0, keptSize: force ? undefined : cluster.size };
+      await this.#depart(process, cluster, check, (departure) => departure.leave({ name, readSize }));
+    });
   }
 
   /** `quorate token resize` */
@@ -130,7 +142,9 @@ export class Operator implements Place {
     world.sizeMax = Math.max(world.sizeMax, size);
     return this.#run(`resize ${size}`, async (process) => {
       await resizeToken(world.service.connect(process), size, true);
-      await this.#depart(process, size, (departure) => departure.shrink(size));
+      const cluster = await this.#locate(process, undefined);
+      if (cluster !== undefined)
+        await this.#depart(process, cluster, { size }, (departure) => departure.shrink(size));
     });
   }
 
@@ -148,26 +162,35 @@ export class Operator implements Place {
     return `${this.#world.random.below(10)}${this.#world.createId()}`.padEnd(32, "0");
   }
 
+  async #locate(process: Process, machine: Host | undefined): Promise<Location | undefined> {
+    const { service, network } = this.#world;
+    if (machine === undefined) return (await service.connect(process).read()).report;
+    const agent = network.openAgents(process).connect(machine.agentAddress, new AbortController().signal);
+    const { member, size } = await agent.status();
+    return member?.cluster && { ...member.cluster, size };
+  }
+
   async #depart(
     process: Process,
-    size: number,
+    cluster: Location,
+    check: Parameters<typeof watchDeparture>[0],
     work: (departure: Departure) => Promise<unknown>,
   ): Promise<void> {
-    const { service, states, time } = this.#world;
-    const { report } = await service.connect(process).read();
-    if (report === undefined) return;
+    const { states, time } = this.#world;
     const client = new ClusterClient(process, {
-      id: parseId(report.clusterId),
-      peerUrls: report.members.flatMap(({ peerUrls }) => peerUrls),
+      id: parseId(cluster.clusterId),
+      peerUrls: cluster.members.flatMap(({ peerUrls }) => peerUrls),
     });
-    client.checkRemoval = watchDeparture(size, time.now + DEPARTURE_MS / 2);
+    client.checkRemoval = watchDeparture(check, time.now + DEPARTURE_MS / 2);
     const events = {
-      waits: () => undefined,
+      waits: ({ problem }: EnvironmentError) => {
+        if (problem.includes("would have the data")) states.add("leave held");
+      },
       elected: () => states.add("leader moved"),
       removed: () => states.add("left"),
     };
     process.after(DEPARTURE_MS, () => process.kill());
-    await work(new Departure(client, process.clock(), events, DEPARTURE_MS / 2));
+    await work(new Departure(client, process.clock(), events, DEPARTURE_MS));
   }
 
   async #run(command: string, work: (process: Process) => Promise<unknown>): Promise<CommandResult["error"]> {

@@ -62,7 +62,7 @@ test("without the discovery service, the commands work on a member, and their ad
     "export ETCDCTL_ENDPOINTS=https://10.0.1.1:2379\n",
   );
   expectExit(await run("leave --name=other"), 1, /--machine/);
-  expect(await ok("leave --name=other --machine=10.0.1.1")).toContain("other is not a member");
+  expectExit(await run("leave --name=other --machine=10.0.1.1"), 1, /other is not a member.*infra1/s);
 });
 
 test("with the operator's own CA, errors name the flags, and root on a member needs none", async (context) => {
@@ -75,10 +75,13 @@ test("with the operator's own CA, errors name the flags, and root on a member ne
     });
   const onMember = { ETCD_DATA_DIR: member.dataDir };
 
-  for (const line of ["ctl put a b", "leave --name=other"]) {
+  for (const [line, code] of [
+    ["ctl put a b", 0],
+    ["leave --name=other", 1],
+  ] as const) {
     expectExit(await run(line), 1, /set --cacert, --cert and --key/);
-    expectExit(await run(line, cluster.credentials), 0, /OK|not a member/);
-    expectExit(await run(line, onMember), 0, /OK|not a member/);
+    expectExit(await run(line, cluster.credentials), code, /OK|not a member/);
+    expectExit(await run(line, onMember), code, /OK|not a member/);
   }
   for (const line of ["status", "backup --list", "recover --wait=1ms"])
     expectExit(await run(line), 1, /--peer-cert/);

@@ -117,7 +117,12 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
 test("a member may not leave while another is down", async (context) => {
   const { fleet, leader, victim, other, before, settleWith } = await open(context);
   await victim.crash();
-  expect(await fleet.run("leave", "--discovery", fleet.url, "--name", other.name)).toMatchObject({
+  const leave = ["leave", "--discovery", fleet.url, "--name", other.name];
+  expect(await fleet.run(...leave, "--timeout=5s")).toMatchObject({
+    code: 1,
+    output: containing("is not healthy, so without"),
+  });
+  expect(await fleet.run(...leave, "--force")).toMatchObject({
     code: 1,
     output: containing(`no quorum; first start or remove ${victim.name} `),
   });

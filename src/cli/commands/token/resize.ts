@@ -17,7 +17,7 @@ Usage: quorate token resize [JOIN_URL] SIZE [FLAGS]
 To grow, the command needs only the join URL. More machines can then join.
 
 To shrink, it also removes members one at a time, as \`quorate leave\` does: unhealthy ones first, and then the last names.
-It must reach their client URLs, and is safe to repeat. To choose the members yourself, let them leave first.
+It must reach their client URLs, and is safe to repeat. To choose the members yourself, first run \`quorate leave --force\` for each.
 
 Exit codes: 0 the token has that size, 1 refused or not finished in time, 2 bad usage.
 `;

@@ -1,9 +1,22 @@
-/** `quorate leave` and a shrink keep the quorum, remove no more than they were asked to, and cause no needless election. */
+/** `quorate leave` and a shrink keep the quorum and the copies, remove no more than they were asked to, and cause no needless election. */
 import { listVoters } from "../etcd/log.ts";
 import { checkChange, type Sighting } from "./member-changes-are-safe.ts";
 
-/** @param size The size of a shrink, or 0 for `quorate leave`. @returns the check of each removal that one command sends. */
-export function watchDeparture(size: number, urgentAtMs: number): (seen: Sighting, id: string) => void {
+interface Command {
+  /** The size of a shrink, or 0 for `quorate leave`. */
+  readonly size: number;
+  /** The size that `quorate leave` has been told, unless it is forced. */
+  readonly keptSize?: number | undefined;
+}
+
+/** A member that the leader has not heard for this long holds no current copy. */
+const STALE_MS = 2000;
+
+/** @returns the check of each removal that one command sends. */
+export function watchDeparture(
+  { size, keptSize }: Command,
+  urgentAtMs: number,
+): (seen: Sighting, id: string) => void {
   const removed = new Set<string>();
   return (seen, id) => {
     const { cluster, entry, running, leader } = seen;
@@ -28,6 +41,20 @@ export function watchDeparture(size: number, urgentAtMs: number): (seen: Sightin
       remaining > (voters.length - 1) / 2,
       "keeps-the-quorum",
       `${remaining} of ${voters.length - 1} voters run`,
+    );
+    // If the leader's counters cannot be read, the command cannot tell a member that it does not reach from a dead one.
+    const isHidden =
+      leader.host.has("unreadable") &&
+      !world.network.hasRoute(
+        seen.process.place,
+        running.find((each) => each.id === id)?.host ?? leader.host,
+        "member",
+      );
+    const isCopy = (seen.heardAtMs.get(id) ?? 0) > seen.atMs - STALE_MS && !isHidden;
+    world.check(
+      keptSize === undefined || !isCopy || remaining >= Math.max(keptSize, voters.length) - 1,
+      "keeps-the-copies",
+      `member ${id} leaves ${remaining} running voters of a cluster for ${keptSize}`,
     );
     world.check(voters.length > size, "not-below-the-size", `only ${voters.length} members vote`);
     world.check(isUrgent || leader.id !== id, "no-election", `member ${id} still leads`);

@@ -72,6 +72,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         record,
         leaderId: parseId(leader.id),
         healthy: new Set(healthy.map(({ id }) => parseId(id))),
+        receivedBytes: toPeerTraffic(leader.status)?.receivedBytes,
       };
     });
   }
@@ -157,8 +158,15 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     return this.#call(({ data }) => data.last.leftIds.includes(formatId(id)));
   }
 
-  markLeft(id: bigint): Promise<void> {
-    return this.#propose(({ leftIds }) => ({ leftIds: [...leftIds, formatId(id)] }));
+  markLeft({ id, name }: Member): Promise<void> {
+    return this.#propose(({ leftIds, leftNames }) => ({
+      leftIds: [...leftIds, formatId(id)],
+      leftNames: [...leftNames, name],
+    }));
+  }
+
+  remembersLeft(name: string): Promise<boolean> {
+    return this.#call(({ data: { last } }) => [...last.leftIds, ...last.leftNames].includes(name));
   }
 
   moveLeader(id: bigint): Promise<void> {

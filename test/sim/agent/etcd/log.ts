@@ -15,6 +15,7 @@ export interface Entry {
   readonly members: readonly ReportedMember[];
   readonly removedIds: readonly string[];
   readonly leftIds: readonly string[];
+  readonly leftNames: readonly string[];
   readonly record: JoinRecord | undefined;
 }
 
@@ -27,6 +28,7 @@ export const NO_ENTRY: Entry = {
   members: [],
   removedIds: [],
   leftIds: [],
+  leftNames: [],
   record: undefined,
 };
 
