@@ -219,7 +219,7 @@ export function joinNames(names: readonly string[]): string {
   return new Intl.ListFormat("en-GB").format([...new Set(names)].toSorted());
 }
 
-function formatAge(ms: number): string {
+export function formatAge(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["second", 1000];
   return plural(Math.max(0, Math.round(ms / unitMs)), unit);
 }

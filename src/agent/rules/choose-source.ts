@@ -4,6 +4,7 @@ import { listAgentAddresses } from "./contact.ts";
 import type { KnownCluster } from "./known-clusters.ts";
 import { hasLostWrites, isReplaced } from "./lineage.ts";
 import { comparePositions } from "./log-position.ts";
+import type { ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
 import { formatCommand, formatTime, type RecoveryRequest, type SourceId } from "./recovery-request.ts";
 import {
@@ -146,14 +147,8 @@ function chooseBackup(time: number | "latest", sources: readonly RecoverySource[
         "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
       commands: [],
     };
-  // Backups are listed to the second.
-  const early = backups.filter((each) => time === "latest" || Math.floor(each.time / 1000) * 1000 <= time);
-  const [best] = early.toSorted((a, b) => {
-    const byHistory = b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry);
-    // A machine with a wrong clock must not decide which backup is the latest.
-    if (time === "latest" && byHistory !== 0) return byHistory;
-    return b.time - a.time || compareMachines(a.source, b.source);
-  });
+  const byMachine = backups.toSorted((a, b) => compareMachines(a.source, b.source));
+  const best = findBackup(byMachine, time);
   if (best !== undefined) return { type: "source", source: best.source };
   const oldest = Math.min(...backups.map((each) => each.time));
   return {
@@ -162,6 +157,21 @@ function chooseBackup(time: number | "latest", sources: readonly RecoverySource[
     advice: `the oldest one is --time ${formatTime(oldest)}`,
     commands: [{ time: oldest }],
   };
+}
+
+/** Returns the backup that a restore to `time` means. Of several equal ones, it returns the first. */
+export function findBackup<T extends ListedBackup>(
+  backups: readonly T[],
+  time: number | "latest",
+): T | undefined {
+  // Backups are listed to the second.
+  const early = backups.filter((each) => time === "latest" || Math.floor(each.time / 1000) * 1000 <= time);
+  return early.toSorted((a, b) => {
+    const byHistory = b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry);
+    // A machine with a wrong clock must not decide which backup is the latest.
+    if (time === "latest" && byHistory !== 0) return byHistory;
+    return b.time - a.time;
+  })[0];
 }
 
 /** A restore backs up the chosen machine's data first, so the leader is the best one. */

@@ -7,6 +7,7 @@ import { UsageError } from "#lib/errors.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
+import { parseBackupTime } from "../support/parse-backup-time.ts";
 import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
 import { joinUrlIn } from "../support/signed-token-at.ts";
 
@@ -24,9 +25,6 @@ contacts that cluster or its discovery service.
 
 Exit codes: 0 the cluster accepts writes, 1 stopped or failed, 2 bad usage.
 `;
-
-/** RFC 3339 §5.6, with optional seconds. The zone is required, because a guess could be hours off. */
-const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
 
 export const restore = defineCommand({
   flags: {
@@ -46,22 +44,11 @@ export const restore = defineCommand({
     '# Fill a new cluster from the backups of another\nquorate restore --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
   ],
   run(values) {
-    const time = parseTime(values.time);
+    const time = parseBackupTime("--time", values.time);
     const origin = parseOrigin(values.backupFrom, values.fromCluster, joinUrlIn(values));
     return runRecovery(values, { time, origin, skipsBackup: values.skipBackup });
   },
 });
-
-function parseTime(given: string): number | "latest" {
-  if (given === "latest") return given;
-  const day = TIME.exec(given)?.[1];
-  const time = Date.parse(given.replace(" ", "T"));
-  // Date takes 30 February for a day in March.
-  if (day !== undefined && time >= 0 && new Date(day).toISOString().startsWith(day)) return time;
-  throw new UsageError(given === "" ? "--time is missing" : `invalid --time ${JSON.stringify(given)}`, {
-    advice: "set it to latest, or to a time with its zone, such as 2026-01-31T08:00:00Z",
-  });
-}
 
 function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string): BackupOrigin | undefined {
   if (location !== "" && !location.startsWith("s3://") && !isAbsolute(location))

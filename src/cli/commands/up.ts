@@ -2,9 +2,22 @@
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { readJoinUrl } from "#client/signed/join-url.ts";
 import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
-import { boolean, formerly, integer, text, withoutVariable } from "#lib/flags/flags.ts";
+import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import {
+  boolean,
+  type FlagValues,
+  formerly,
+  integer,
+  type MergedGroups,
+  QUORATE_PREFIX,
+  text,
+  variableName,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
@@ -17,8 +30,9 @@ import {
   sendControlRequest,
   serveControlSocket,
 } from "#tools/up/control-socket.ts";
+import type { BackupSource, Drill } from "#tools/up/drill.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
-import { hintsFor, listSignedHints } from "#tools/up/hints.ts";
+import { hintsFor, listRestoredHints, listSignedHints } from "#tools/up/hints.ts";
 import { HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
 import { LocalCluster } from "#tools/up/local-cluster.ts";
 import { foundersOf, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
@@ -29,7 +43,9 @@ import { Keyboard } from "#tools/up/signed/keyboard.ts";
 import type { SignedAccess } from "#tools/up/signed/signed-access.ts";
 import { LAUNCHER } from "#tools/up/supervisor.ts";
 import { tableOf } from "#tools/up/table.ts";
-import { defineCommand } from "../support/command.ts";
+import { defineCommand, printNote } from "../support/command.ts";
+import { parseBackupTime } from "../support/parse-backup-time.ts";
+import { JOIN_URL_FLAGS, joinUrlIn } from "../support/signed-token-at.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
@@ -40,9 +56,9 @@ const DONE = { kill: "killed", pause: "paused", resume: "resumed", start: "start
 
 const FLAGS = {
   Cluster: {
-    size: integer("number of members", 3, 1, MEMBERS_MAX),
+    size: integer("number of members; 1 with --restore", 3, 1, MEMBERS_MAX),
     extra: integer(
-      "number of extra members, which become proxies; 0 with --signed, --exec or --json",
+      "number of extra members, which become proxies; 0 with --signed, --restore, --exec or --json",
       1,
       0,
       MEMBERS_MAX,
@@ -68,6 +84,13 @@ const FLAGS = {
       ),
     ),
     rm: boolean("delete the data on exit; without --data-dir, use a temporary directory"),
+  },
+  "Open a backup": {
+    restore: withoutVariable(
+      text("start a temporary cluster from the newest backup up to this time", "", "TIME|latest"),
+    ),
+    "backup-to": destinationFlag("where the backups are; it is only read"),
+    ...JOIN_URL_FLAGS,
   },
   "For tests and scripts": {
     exec: withoutVariable(
@@ -99,15 +122,22 @@ const FLAGS = {
   },
 };
 
+type Values = FlagValues<MergedGroups<typeof FLAGS>>;
+
 const HELP = `quorate up: run a local cluster for development
 
 Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
+       quorate up --restore TIME|latest --backup-to DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
        quorate up --kill|--pause|--resume|--start|--destroy NAME
 
 Flags after -- are passed to every member. NAME is a member's name, or \`leader\`.
 
 With --signed, one key destroys a machine, and you can watch its replacement join. The command of --exec
 then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and a certificate in etcdctl's variables.
+
+With --restore, the members start from a backup of a real cluster. Its join URL only decrypts the backup:
+neither that cluster nor its service is contacted. The command of --exec gets root's certificate in etcdctl's
+variables, and QUORATEUP_BACKUP_TIME, QUORATEUP_BACKUP_AGE (in seconds) and QUORATEUP_BACKUP_REVISION.
 `;
 
 export const up = defineCommand({
@@ -119,6 +149,7 @@ export const up = defineCommand({
     "# Watch a cluster with mutual TLS replace a machine that you destroy\nquorate up --signed --rm",
     "# Bootstrap through DNS SRV records, and delete the data afterwards\nquorate up --dns --rm",
     "# Run tests against a temporary cluster of one\nquorate up --size 1 --exec 'go test ./...'",
+    "# Check that the newest backup restores, and has a key\nquorate up --restore latest --backup-to s3://backups/etcd --exec 'etcdctl get greeting | grep hello'",
     "# Print the endpoints for another program, and run until stopped\nquorate up --json",
   ],
   wrapsProgram: true,
@@ -141,6 +172,7 @@ export const up = defineCommand({
       return 0;
     }
 
+    const source = readBackupSource(values, given);
     if (values.signed && values.dns) {
       throw new UsageError("--signed and --dns cannot be used together", {
         advice: "remove --dns, because the machines find each other through the join URL",
@@ -152,7 +184,7 @@ export const up = defineCommand({
       });
     }
     const isScripted = exec !== "" || json;
-    const folder = (isScripted || rm) && !isNamed ? ClusterFolder.temporary() : named;
+    const folder = (isScripted || rm || source) && !isNamed ? ClusterFolder.temporary() : named;
     const extra = (isScripted || values.signed) && !given.has("extra") ? 0 : values.extra;
     await refuseIfRunning(folder.socket);
     let cluster: LocalCluster | undefined;
@@ -166,9 +198,11 @@ export const up = defineCommand({
     ]).finally(() => stopping.abort());
     const isSigned = values.signed || folder.read()?.bootstrap === "signed";
     const access = isSigned ? await loadSignedAccess(folder) : undefined;
-    cluster = await LocalCluster.open({ ...values, extra, folder, given, flags, access });
+    const drill = source && (await loadDrill(folder, source));
+    const options = { ...values, extra, folder, given, flags, access };
+    cluster = await LocalCluster.open(drill?.adaptOptions(options) ?? options);
     const destroyer = access && new Destroyer(cluster, access, folder);
-    const run = { cluster, folder, access, destroyer, signalled, signal: stopping.signal };
+    const run = { cluster, folder, access, destroyer, drill, signalled, signal: stopping.signal };
     if (exec !== "") return runForCommand(run, exec);
     return json ? runForProgram(run) : runForPerson(run, folder === named && !isNamed);
   },
@@ -180,9 +214,52 @@ interface Run {
   /** Undefined unless the cluster is signed, like `destroyer`. */
   readonly access: SignedAccess | undefined;
   readonly destroyer: Destroyer | undefined;
+  /** Set with `--restore`. */
+  readonly drill: Drill | undefined;
   /** Resolves at the first SIGINT, SIGTERM or failed write, which also aborts `signal`. */
   readonly signalled: Promise<NodeJS.Signals>;
   readonly signal: AbortSignal;
+}
+
+/** @returns undefined without `--restore`. @throws UsageError, and the errors of `readJoinUrl`. */
+function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSource | undefined {
+  if (!given.has("restore")) {
+    // A member's shell has the variables of these flags, and `quorate up` must work there too.
+    const typed = ["backup-to", ...Object.keys(JOIN_URL_FLAGS)].find(
+      (name) => given.has(name) && !process.env[variableName(name, QUORATE_PREFIX)],
+    );
+    if (typed === undefined) return undefined;
+    throw new UsageError(`--${typed} needs --restore`, {
+      advice: "a local cluster can open a backup, but it takes none, and joins no other cluster",
+    });
+  }
+  const conflicts = [
+    ["signed", values.signed, "remove --signed; a restored cluster has mutual TLS anyway, but no agents"],
+    ["dns", values.dns, "remove --dns, because the restored members already know each other"],
+    ["extra", given.has("extra") && values.extra > 0, "remove --extra; a restored cluster has no proxies"],
+    [
+      "data-dir",
+      given.has("data-dir"),
+      "the decrypted data is always temporary; set TMPDIR to choose its disk",
+    ],
+  ] as const;
+  for (const [name, isSet, advice] of conflicts)
+    if (isSet) throw new UsageError(`--restore and --${name} cannot be used together`, { advice });
+  const time = parseBackupTime("--restore", values.restore);
+  if (values.backupTo === "")
+    throw new UsageError("--restore needs --backup-to", {
+      advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
+    });
+  const joinUrl = joinUrlIn(values);
+  const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
+  if (key === undefined)
+    throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
+  return { time, location: values.backupTo, key };
+}
+
+async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<Drill> {
+  const loaded = await import("#tools/up/drill.ts");
+  return new loaded.Drill(folder, source);
 }
 
 /** The code for certificates is slow to load, and other clusters do not need it. */
@@ -193,7 +270,7 @@ async function loadSignedAccess(folder: ClusterFolder): Promise<SignedAccess> {
 
 /** Forms the cluster, calls `use` and stops the cluster. @returns undefined if a signal interrupted the start. */
 async function withCluster<T>(
-  { cluster, folder, destroyer, signalled }: Run,
+  { cluster, folder, destroyer, drill, signalled, signal }: Run,
   use: () => Promise<T>,
   note?: (line: string) => void,
 ): Promise<T | undefined> {
@@ -207,6 +284,11 @@ async function withCluster<T>(
   let closeControlSocket: (() => void) | undefined;
   try {
     closeControlSocket = await serveControlSocket(folder.socket, perform);
+    // A signal waits for this step, which could otherwise write decrypted data after the folder has been removed.
+    await drill?.restore(cluster.plan, note ?? printNote, signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+    if (signal.aborted) return undefined;
     return (await Promise.race([signalled, cluster.form(note)])) === undefined ? await use() : undefined;
   } finally {
     closeControlSocket?.();
@@ -217,7 +299,7 @@ async function withCluster<T>(
 async function runForCommand(run: Run, command: string): Promise<number> {
   const code = await withCluster(run, () => {
     const { endpoints, url } = run.cluster.describe();
-    const forClients = run.access?.getVariables(run.cluster.plan) ?? {
+    const forClients = (run.access ?? run.drill)?.getVariables(run.cluster.plan) ?? {
       ...HIDDEN_VARIABLES,
       ETCDCTL_ENDPOINTS: endpoints.join(","),
       ETCD_DISCOVERY: url,
@@ -234,7 +316,8 @@ async function runForProgram(run: Run): Promise<number> {
       ...run.cluster.describe(),
       dataDir: resolve(run.folder.path),
       joinUrl: run.access?.joinUrl,
-      tls: run.access?.files,
+      tls: (run.access ?? run.drill)?.files,
+      ...(run.drill && { url: undefined, backup: run.drill.backup }),
     };
     process.stdout.write(`${JSON.stringify(description)}\n`);
     return run.signalled;
@@ -243,7 +326,7 @@ async function runForProgram(run: Run): Promise<number> {
 }
 
 async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
-  const { cluster, folder, access } = run;
+  const { cluster, folder } = run;
   const screen = new LiveLines(process.stdout);
   const quorate = findProgram("quorate") === undefined ? shellQuoted(shortPath(LAUNCHER)) : "quorate";
   const path = shellQuoted(folder.path);
@@ -252,13 +335,7 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   screen.note(summaryOf(cluster.plan, folder));
   const showCluster = (): Promise<void> => {
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    const hints =
-      access === undefined
-        ? hintsFor(cluster.plan, quorate, data)
-        : listSignedHints(cluster.plan, quorate, data, {
-            joinUrl: access.joinUrl,
-            script: folder.locate("env.sh"),
-          });
+    const hints = listHints(run, quorate, data);
     const keyboard = bindKeys(run, screen);
     return show(run, screen, [`up after ${seconds} s`, ...hints], keyboard).finally(() =>
       keyboard?.release(),
@@ -271,6 +348,17 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
       : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${path}\``,
   );
   return 0;
+}
+
+function listHints(
+  { cluster, folder, access, drill }: Run,
+  quorate: string,
+  data: string,
+): readonly string[] {
+  const script = folder.locate("env.sh");
+  if (drill !== undefined) return listRestoredHints(quorate, script);
+  if (access === undefined) return hintsFor(cluster.plan, quorate, data);
+  return listSignedHints(cluster.plan, quorate, data, { joinUrl: access.joinUrl, script });
 }
 
 /** A digit destroys the machine with that number. @returns undefined if there is nothing to destroy or to watch. */
@@ -312,13 +400,14 @@ async function show(
   screen.note("stopping");
 }
 
-function summaryOf({ members, size, servicePort, dnsPort }: Plan, { path }: ClusterFolder): string {
+function summaryOf(
+  { members, size, bootstrap, servicePort, dnsPort }: Plan,
+  { path }: ClusterFolder,
+): string {
   const ports = members.map(({ clientPort }) => clientPort).join(", ");
   const proxies = members.length > size ? ` and ${plural(members.length - size, "proxy", "proxies")}` : "";
-  return (
-    `${plural(size, "member")}${proxies} for clients on ${ports}; ` +
-    `discovery on ${servicePort}, DNS on ${dnsPort}; data and logs in ${path}`
-  );
+  const service = bootstrap === "restored" ? "" : `discovery on ${servicePort}, DNS on ${dnsPort}; `;
+  return `${plural(size, "member")}${proxies} for clients on ${ports}; ${service}data and logs in ${path}`;
 }
 
 /** Prefers a relative path, which reads better and fits the length limit of a socket's path. */

@@ -9,6 +9,7 @@ import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import { BUCKETS } from "./backend.ts";
 import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
 import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION, uint64Bytes } from "./revision-key.ts";
@@ -28,17 +29,21 @@ export interface RestoreOptions {
   readonly bumpTo: number | undefined;
   /** An alarm names a member of the old cluster, and would block the new cluster's writes. */
   readonly clearsAlarms?: boolean;
+  /** If set, every lease gets this time to live. */
+  readonly leaseTtlSeconds?: number | undefined;
   /** Gets each encoded KeyValue. Use it only with `bumpTo`, which hides the gaps in the history. */
   readonly omitsRevision?: ((stored: Uint8Array) => boolean) | undefined;
 }
 
 /** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
 export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
+  const { leaseTtlSeconds } = options;
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
     members: options.members,
     members_removed: [],
     meta: metaOf(from, options),
     ...(options.clearsAlarms === true && { alarm: [] }),
+    ...(leaseTtlSeconds !== undefined && { lease: extendLeases(from, leaseTtlSeconds) }),
   };
   const names = new Set([...from.bucketNames(), ...BUCKETS, "key"]);
   return [...names].map((name) => {
@@ -56,6 +61,13 @@ function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: Restore
   meta.set("confState", utf8Encode(confState));
   if (bumpTo !== undefined) meta.set(SCHEDULED_COMPACTION, encodeRevisionKey(bumpTo, 0, false));
   return [...meta].map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
+}
+
+function extendLeases(from: BboltDatabase, ttl: number): BboltItem[] {
+  return Array.from(from.items("lease"), ({ key, value }) => ({
+    key,
+    value: encodeLease({ id: decodeLease(value).id, ttl, remainingTtl: 0 }),
+  }));
 }
 
 /** etcd bumps the revision by writing one without key and value, which the compaction removes. */

@@ -22,10 +22,10 @@ const PLAN = "up.json";
 const NEW_PLAN = `${PLAN}.new`;
 const SOCKET = "up.sock";
 const TEMPORARY = "quorate-up-";
-/** The folder with a signed cluster's files for its machines and clients. */
+/** The folder with the files for the machines and clients of a cluster with TLS. */
 const CREDENTIALS = "signed";
 
-type Credential = "join-url" | "env.sh" | "ca.pem" | "cert.pem" | "key.pem";
+type Credential = "join-url" | "env.sh" | "ca.pem" | "cert.pem" | "key.pem" | "member.pem" | "member-key.pem";
 
 export class ClusterFolder {
   readonly path: string;

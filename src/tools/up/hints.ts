@@ -25,6 +25,15 @@ export function hintsFor(plan: Plan, quorate: string, data: string): readonly st
   ];
 }
 
+/** The same for a restored cluster. @param script The file that sets a shell's variables. */
+export function listRestoredHints(quorate: string, script: string): readonly string[] {
+  return [
+    "Try in another terminal:",
+    `  . ${shellQuoted(script)}`,
+    `  ${quorate} ctl get --prefix --keys-only --limit 20 ""`,
+  ];
+}
+
 /** The same for a signed cluster. @param script The file that sets a shell's variables. */
 export function listSignedHints(
   plan: Plan,

@@ -41,8 +41,15 @@ export const HIDDEN_VARIABLES: Environment = {
   QUORATE_JOIN_URL: "",
 };
 
+/** For the command of a restore drill, whose environment is certain to be production's. It keeps only harmless settings. */
+export function hideSettings(environment: Environment): Environment {
+  const setting = /^(?:AWS_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_(?!NODE$))/;
+  const names = Object.keys(environment).filter((name) => setting.test(name));
+  return Object.fromEntries(names.map((name) => [name, undefined]));
+}
+
 /** For the cluster's own processes, which inherit no settings at all, and nothing that is meant for this process alone. */
 export function dropSettings(environment: Environment): Environment {
-  const foreign = /^(?:ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
+  const foreign = /^(?:AWS_|ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !foreign.test(name)));
 }

@@ -117,6 +117,7 @@ export class LocalCluster {
    */
   async form(note?: (line: string) => void): Promise<void> {
     const { folder, given } = this.#options;
+    if (this.#plan.bootstrap === "restored") return this.#startRestored();
     const isNew = this.#plan.discoveryUrl === "";
     if (usesOwnResolver(this.#plan))
       this.#program = [
@@ -195,6 +196,16 @@ export class LocalCluster {
     else child[action]();
     if (action === "start" || action === "resume") await this.#untilBack(child);
     return name;
+  }
+
+  /** The members find each other in their data, which the caller has written. */
+  async #startRestored(): Promise<void> {
+    for (const member of this.#plan.members) this.#startMember(member);
+    await this.#untilFoundersServe(() => {
+      const [ended] = this.#founders("ended");
+      if (ended !== undefined) throw this.supervisor.exitError(ended);
+      return false;
+    });
   }
 
   /** The token's page, its DNS records and new machines know the cluster only from its first report. */

@@ -14,6 +14,8 @@ export interface PlanOptions {
   readonly dns: boolean;
   /** Whether the members run under `quorate join`. Absent if the caller cannot run such a cluster. */
   readonly signed?: boolean;
+  /** Whether the members start from a backup. */
+  readonly isRestored?: boolean;
   /** A real etcd to run as members, or empty for `quorate node`. */
   readonly etcd: string;
   /** The client port of the first member. With 0, all ports are arbitrary. */
@@ -77,7 +79,7 @@ export async function openPlan(
 }
 
 async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
-  const { size, extra, dns, signed, etcd, port } = options;
+  const { size, extra, dns, signed, isRestored, etcd, port } = options;
   const members: PlannedMember[] = [];
   for (const [at, name] of memberNames(size + extra).entries()) {
     const clientPort = await (isPortGiven && port !== 0
@@ -86,8 +88,16 @@ async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boo
     const agent = signed && {
       agentPort: await ports.find("http", port === 0 ? 0 : clientPort + AGENT_PORT_OFFSET),
     };
-    members.push({ name, clientPort, peerPort: clientPort + 1, ...agent });
+    members.push({
+      name,
+      clientPort,
+      peerPort: clientPort + 1,
+      ...agent,
+      ...(isRestored && { hasTls: true }),
+    });
   }
+  if (isRestored)
+    return { size, members, bootstrap: "restored", etcd, servicePort: 0, dnsPort: 0, discoveryUrl: "" };
   const servicePort = await ports.find("http", port === 0 ? 0 : SERVICE_PORT);
   const dnsPort = await ports.find("dns", port === 0 ? 0 : DNS_PORT);
   const token = signed ? "signed" : "token";

@@ -7,6 +7,8 @@ export interface PlannedMember {
   readonly peerPort: number;
   /** Set in a signed cluster, whose members run under `quorate join` and use TLS. */
   readonly agentPort?: number;
+  /** Set in a restored cluster, whose members use TLS without an agent. */
+  readonly hasTls?: true;
 }
 
 export interface ServicePorts {
@@ -18,7 +20,8 @@ export interface Plan extends ServicePorts {
   /** The first `size` members found the cluster. The others become proxies. */
   readonly size: number;
   readonly members: readonly PlannedMember[];
-  readonly bootstrap: "token" | "dns" | "signed";
+  /** A restored cluster gets its members' data from a backup, and runs no service. */
+  readonly bootstrap: "token" | "dns" | "signed" | "restored";
   /** A real etcd to run as members; empty for `quorate node`. */
   readonly etcd: string;
   /** Empty until the service has issued a token. For a signed token, this is its page, which holds no secret. */
@@ -43,7 +46,7 @@ export function memberNames(count: number): readonly string[] {
 
 export const clientAddress = ({ clientPort }: PlannedMember): string => `127.0.0.1:${clientPort}`;
 export const clientUrl = (member: PlannedMember): string =>
-  `${member.agentPort === undefined ? "http" : "https"}://${clientAddress(member)}`;
+  `${member.agentPort !== undefined || member.hasTls ? "https" : "http"}://${clientAddress(member)}`;
 export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127.0.0.1:${servicePort}`;
 export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
@@ -104,7 +107,7 @@ export function memberFlags(
 }
 
 function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
-  if (plan.bootstrap === "signed") return [];
+  if (plan.bootstrap === "signed" || plan.bootstrap === "restored") return [];
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
   const srv = [
     usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${dnsAddress(plan)}`,
@@ -115,7 +118,7 @@ function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
 }
 
 /** etcd 3.4 reads only the SRV records for https. */
-function peerUrl(plan: Plan, { peerPort }: PlannedMember): string {
-  const hasTls = plan.bootstrap === "signed" || usesOwnResolver(plan);
-  return `${hasTls ? "https" : "http"}://127.0.0.1:${peerPort}`;
+export function peerUrl(plan: Plan, member: PlannedMember): string {
+  const hasTls = plan.bootstrap === "signed" || member.hasTls || usesOwnResolver(plan);
+  return `${hasTls ? "https" : "http"}://127.0.0.1:${member.peerPort}`;
 }

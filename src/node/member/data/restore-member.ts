@@ -30,6 +30,7 @@ interface NewMember {
   /** Maps the snapshot's revision to the first one of the new cluster. All earlier ones count as compacted. */
   readonly bumpTo: ((latest: number) => number) | undefined;
   readonly clearsAlarms?: boolean;
+  readonly leaseTtlSeconds?: number;
   readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
 
@@ -42,6 +43,7 @@ export async function restoreMember({
   walDir,
   bumpTo: bump,
   clearsAlarms = false,
+  leaseTtlSeconds,
   omitsRevision,
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
@@ -72,6 +74,7 @@ export async function restoreMember({
       confState: confStateJson(confState),
       bumpTo,
       clearsAlarms,
+      leaseTtlSeconds,
       omitsRevision,
     };
     const { chunks } = layOutFile(restoredBuckets(reader, restoring));

@@ -1,0 +1,111 @@
+/** The client certificate of a local cluster with mutual TLS, and the probes that use it. */
+import { resolve } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import type { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { shellQuoted } from "#lib/shell-quoted.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { Cluster, KV, Maintenance, newMemberListRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { ClusterFolder } from "./folder.ts";
+import { HIDDEN_VARIABLES } from "./inherited-variables.ts";
+import { clientUrl, type Plan } from "./plan.ts";
+import type { ProcessState } from "./process-state.ts";
+
+const TIMEOUT_MS = 2000;
+/** Callers poll, and every call costs the member a TLS handshake. */
+const FAILURE_PAUSE_MS = 100;
+
+export class CertificateAccess {
+  /** Absolute paths. The certificate is that of etcd's user `root`, so it also works once users are enabled. */
+  readonly files: Readonly<Record<"caFile" | "certFile" | "keyFile", string>>;
+  readonly #folder: ClusterFolder;
+  #tls: ClientTls | undefined;
+
+  constructor(folder: ClusterFolder) {
+    this.#folder = folder;
+    this.files = {
+      caFile: resolve(folder.locate("ca.pem")),
+      certFile: resolve(folder.locate("cert.pem")),
+      keyFile: resolve(folder.locate("key.pem")),
+    };
+  }
+
+  /** Writes `files`, and a script that sets a shell's variables. Call it before the probes. @throws EnvironmentError folder */
+  writeClientFiles(authority: DerivedAuthority, plan: Plan): void {
+    const folder = this.#folder;
+    const identity = authority.issue({ commonName: "root", hosts: [], usages: ["client"] });
+    folder.writeCredential("ca.pem", identity.ca);
+    folder.writeCredential("cert.pem", identity.cert);
+    folder.writeCredential("key.pem", identity.key);
+    folder.writeCredential("env.sh", formatScript(this.getVariables(plan)));
+    this.#tls = openTlsFiles(this.files, false);
+  }
+
+  /** The changes to an environment that point quorate and etcdctl at this cluster, and at no other. */
+  getVariables({ members }: Plan): Environment {
+    return {
+      ...HIDDEN_VARIABLES,
+      ETCDCTL_ENDPOINTS: members.map(clientUrl).join(","),
+      ETCDCTL_CACERT: this.files.caFile,
+      ETCDCTL_CERT: this.files.certFile,
+      ETCDCTL_KEY: this.files.keyFile,
+      ETCDCTL_USER: undefined,
+      ETCDCTL_PASSWORD: undefined,
+      // `status` and `recover` would prefer these to the derived certificates.
+      ETCD_PEER_TRUSTED_CA_FILE: undefined,
+      ETCD_PEER_CERT_FILE: undefined,
+      ETCD_PEER_KEY_FILE: undefined,
+    };
+  }
+
+  readonly probeMember = async (url: string): Promise<ProcessState | undefined> => {
+    const status = await this.#call(url, Maintenance.Status, {});
+    if (status === undefined) return undefined;
+    if (status.isLearner) return { type: "learner" };
+    return {
+      type: "member",
+      id: String(status.header?.memberId),
+      leader: String(status.leader),
+      term: status.raftTerm,
+      committed: status.raftIndex,
+      applied: status.raftAppliedIndex,
+    };
+  };
+
+  /** A learner rejects this read. */
+  readonly probeRead = async (url: string): Promise<true | undefined> =>
+    (await this.#call(url, KV.Range, newRangeRequest({ key: Uint8Array.of(0) }))) && true;
+
+  /** @returns undefined unless this member is a voter with a quorum. */
+  async countVoters(url: string): Promise<number | undefined> {
+    if (!(await this.probeRead(url))) return undefined;
+    const list = await this.#call(url, Cluster.MemberList, newMemberListRequest({}));
+    return list?.members.filter(({ isLearner }) => !isLearner).length;
+  }
+
+  /** Uses gRPC, because etcd's JSON gateway does not take the user from a certificate. */
+  async #call<Q, R>(url: string, method: ClientMethod<Q, R>, request: Q): Promise<R | undefined> {
+    const client = new GrpcClient({ endpoints: [url], isSecure: true, tls: this.#tls, attemptsMax: 1 });
+    try {
+      return await client.call(method, request, { timeoutMs: TIMEOUT_MS });
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      await pause(FAILURE_PAUSE_MS);
+      return undefined;
+    } finally {
+      client.close();
+    }
+  }
+}
+
+function formatScript(variables: Environment): string {
+  return Object.entries(variables)
+    .map(([name, value]) =>
+      value === undefined ? `unset ${name}\n` : `export ${name}=${shellQuoted(value)}\n`,
+    )
+    .join("");
+}

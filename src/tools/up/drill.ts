@@ -1,0 +1,180 @@
+/**
+ * Fills a local cluster from a real cluster's backup, for `quorate up --restore`. The members get a new member list, and
+ * a CA that has nothing to do with the real cluster's secret.
+ */
+import { rmSync } from "node:fs";
+import { resolve } from "node:path";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import type { StoreAccess } from "#agent/backup/open-store.ts";
+import { runBackupJob } from "#agent/jobs/run-backup-job.ts";
+import { runJob } from "#agent/jobs/run-job.ts";
+import { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import { formatAge } from "#agent/recovery/format-plan.ts";
+import { findBackup } from "#agent/rules/choose-source.ts";
+import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { formatTime } from "#agent/rules/recovery-request.ts";
+import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { foundCluster } from "#etcd/members/founding.ts";
+import { codeOf, EnvironmentError, hasCode, messageOf, RefusedError, toProblem } from "#lib/errors.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { restoreMember } from "#node/member/data/restore-member.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { CertificateAccess } from "./certificate-access.ts";
+import type { ClusterFolder } from "./folder.ts";
+import { hideSettings } from "./inherited-variables.ts";
+import type { LocalClusterOptions } from "./local-cluster.ts";
+import { type Plan, peerUrl } from "./plan.ts";
+
+export interface BackupSource {
+  /** In milliseconds since 1970. */
+  readonly time: number | "latest";
+  /** A directory or `s3://BUCKET/PREFIX`. */
+  readonly location: string;
+  readonly key: TokenKey;
+}
+
+const LIST_TIMEOUT_MS = 120_000;
+/** The limit for the download, and for the members' start, which reads the whole database. */
+const STEP_TIMEOUT_MS = 3_600_000;
+/** Nobody renews a lease in the copy, so its keys would vanish while somebody looks for them. */
+const LEASE_TTL_SECONDS = 365 * 86_400;
+
+export class Drill extends CertificateAccess {
+  readonly #folder: ClusterFolder;
+  readonly #time: BackupSource["time"];
+  readonly #store: StoreAccess;
+  #backup: ListedBackup | undefined;
+
+  constructor(folder: ClusterFolder, { time, location, key }: BackupSource) {
+    super(folder);
+    this.#folder = folder;
+    this.#time = time;
+    this.#store = { location, keys: deriveBackupKeys(key) };
+  }
+
+  /** Undefined before `restore`. The age is in seconds. */
+  get backup(): { readonly time: string; readonly age: number; readonly revision: number } | undefined {
+    if (this.#backup === undefined) return undefined;
+    const { time, revision } = this.#backup;
+    return { time: formatTime(time), age: Math.round((Date.now() - time) / 1000), revision };
+  }
+
+  adaptOptions(options: LocalClusterOptions): LocalClusterOptions {
+    // Without TLS, every user of this machine could read the decrypted keys through the ports.
+    const tlsFlags = ["--", "--peer-"].flatMap((prefix) => [
+      `${prefix}cert-file=${resolve(this.#folder.locate("member.pem"))}`,
+      `${prefix}key-file=${resolve(this.#folder.locate("member-key.pem"))}`,
+      `${prefix}trusted-ca-file=${this.files.caFile}`,
+      `${prefix}client-cert-auth`,
+    ]);
+    const { probeMember, probeRead } = this;
+    return {
+      ...options,
+      isRestored: true,
+      size: options.given.has("size") ? options.size : 1,
+      extra: 0,
+      // A backup does not say how large the real cluster's quota is, so the copy has none.
+      flags: [...tlsFlags, "--quota-backend-bytes=-1", ...options.flags],
+      access: { openToken: () => Promise.resolve(""), probeMember, probeRead },
+      timeoutMs: STEP_TIMEOUT_MS,
+    };
+  }
+
+  /**
+   * Writes the data and the certificates of all members. It never falls back to an older backup.
+   * @throws RefusedError backup_missing, backup_damaged; BackupError; EnvironmentError folder; the signal's reason.
+   */
+  async restore(plan: Plan, note: (line: string) => void, signal: AbortSignal): Promise<void> {
+    const backup = await this.#choose(signal);
+    const { time, generation, revision } = backup;
+    note(
+      `opening the backup of ${formatTime(time)}, which is ${formatAge(Date.now() - time)} old ` +
+        `(generation ${generation}, revision ${revision})`,
+    );
+    const file = resolve(this.#folder.path, "backup.db");
+    await this.#fetch(backup, file, signal);
+    await this.#writeMembers(plan, file, signal);
+    rmSync(file);
+    this.#backup = backup;
+
+    const authority = new DerivedAuthority(new TokenKey(), "client CA");
+    const member = authority.issue({ commonName: "", hosts: ["127.0.0.1"], usages: ["server", "client"] });
+    this.#folder.writeCredential("member.pem", member.cert);
+    this.#folder.writeCredential("member-key.pem", member.key);
+    this.writeClientFiles(authority, plan);
+  }
+
+  override getVariables(plan: Plan): Environment {
+    const { backup } = this;
+    return {
+      ...hideSettings(process.env),
+      ...super.getVariables(plan),
+      // With the prefix `QUORATE_`, quorate's commands would warn about unknown variables.
+      ...(backup && {
+        QUORATEUP_BACKUP_TIME: backup.time,
+        QUORATEUP_BACKUP_AGE: String(backup.age),
+        QUORATEUP_BACKUP_REVISION: String(backup.revision),
+      }),
+    };
+  }
+
+  async #choose(signal: AbortSignal): Promise<ListedBackup> {
+    const { location } = this.#store;
+    const step = { action: "list the backups", location, timeoutMs: LIST_TIMEOUT_MS };
+    const input = { ...this.#store, limit: Number.POSITIVE_INFINITY };
+    const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
+    const backup = findBackup(backups, this.#time);
+    if (backup !== undefined) return backup;
+    if (backups.length === 0)
+      throw new RefusedError("backup_missing", `${location} has no backup of this cluster`, {
+        advice: "check the location and the join URL",
+      });
+    const oldest = backups.reduce((time, each) => Math.min(time, each.time), Number.POSITIVE_INFINITY);
+    throw new RefusedError("backup_missing", `${location} has no backup from that time or earlier`, {
+      advice: `the oldest one is --restore ${formatTime(oldest)}`,
+    });
+  }
+
+  async #fetch({ name }: ListedBackup, file: string, signal: AbortSignal): Promise<void> {
+    const { location } = this.#store;
+    const step = { action: "fetch a backup", location, timeoutMs: STEP_TIMEOUT_MS };
+    const input = { ...this.#store, name, file };
+    try {
+      await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
+    } catch (cause) {
+      if (!hasCode(cause, "backup_damaged")) throw cause;
+      throw new RefusedError("backup_damaged", toProblem(cause).problem, {
+        advice: `to open an older one, give --restore a time from \`quorate backup --from ${location}\``,
+        cause,
+      });
+    }
+  }
+
+  async #writeMembers(plan: Plan, path: string, signal: AbortSignal): Promise<void> {
+    const urls = new Map(plan.members.map((member) => [member.name, [peerUrl(plan, member)]]));
+    const founded = foundCluster(urls, this.#folder.path);
+    for (const { name } of plan.members) {
+      signal.throwIfAborted();
+      const dataDir = this.#folder.dataOf(name);
+      try {
+        await restoreMember({
+          path,
+          founded,
+          name,
+          dataDir,
+          walDir: dataPaths({ dataDir, walDir: "" }).wal,
+          // The history stays readable, because no client knows this cluster's revisions.
+          bumpTo: undefined,
+          clearsAlarms: true,
+          leaseTtlSeconds: LEASE_TTL_SECONDS,
+        });
+      } catch (cause) {
+        if (codeOf(cause) !== "ENOSPC") throw cause;
+        throw new EnvironmentError("folder", `cannot write to ${dataDir}: ${messageOf(cause)}`, {
+          advice: "set TMPDIR to a directory with more room",
+          cause,
+        });
+      }
+    }
+  }
+}
