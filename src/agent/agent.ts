@@ -1,6 +1,7 @@
 /** Assembles `quorate join`: connects the supervisor to a real disk, network, token and child process. */
 import { setMaxListeners } from "node:events";
 import { messageOf } from "#lib/errors.ts";
+import { loadLate } from "#lib/load-late.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
 import { prepareMachine } from "./defaults/prepare-machine.ts";
@@ -10,6 +11,7 @@ import { ChildProgram } from "./member/process/child-program.ts";
 import { resolveProgram } from "./member/process/spawn-member.ts";
 import { withAgentLock } from "./member/process/with-agent-lock.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
+import type { StatusPort } from "./monitoring/status-port.ts";
 import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 import { type Outcome, Supervisor } from "./supervisor.ts";
@@ -20,6 +22,7 @@ export class Agent {
   #command: JoinCommand;
   readonly #logger: Logger;
   #program: ChildProgram;
+  #supervisor: Supervisor | undefined;
 
   constructor(command: JoinCommand, logger: Logger) {
     this.#command = command.hasJoinUrl ? { ...command, settings: pinToken(command.settings) } : command;
@@ -41,6 +44,7 @@ export class Agent {
     setMaxListeners(0, signal);
     resolveProgram(etcd.memberSettings.argv[0] ?? "");
     if (hasJoinUrl) checkFirstStart(settings, signal);
+    const statusPort = await this.#openStatusPort();
     try {
       if (hasJoinUrl) return await this.#runWithJoinUrl(signal);
       return await withAgentLock(config.dataDir, logger, () =>
@@ -52,6 +56,7 @@ export class Agent {
     } finally {
       this.forward("SIGKILL");
       ended.abort();
+      await statusPort?.close();
     }
   }
 
@@ -73,6 +78,14 @@ export class Agent {
   /** Sends a signal to the member. @returns false if no member runs. */
   forward(signal: NodeJS.Signals): boolean {
     return this.#program.forward(signal);
+  }
+
+  /** Without `--listen-status`, the code for it is not even loaded. */
+  async #openStatusPort(): Promise<StatusPort | undefined> {
+    const address = this.#command.statusAddress;
+    if (address === undefined) return undefined;
+    const loaded = await loadLate(() => import("./monitoring/status-port.ts"));
+    return new loaded.StatusPort(address, () => this.#supervisor, this.#logger);
   }
 
   async #runWithJoinUrl(signal: AbortSignal): Promise<Outcome> {
@@ -97,6 +110,7 @@ export class Agent {
     const { machine, port } = createMachine(settings, this.#program, this.#logger);
     const token = createTokenReader(settings, signal);
     const supervisor = new Supervisor(machine, token, createUpkeep(settings, keepBackingUp));
+    this.#supervisor = supervisor;
     try {
       await port.open(supervisor, (fault) => supervisor.setFault("port", fault));
       return await supervisor.run(signal);

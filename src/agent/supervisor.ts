@@ -10,6 +10,7 @@ import { isExpected, RefusedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { checkRestart } from "./membership/check-restart.ts";
 import { callBack } from "./membership/checks/call-back.ts";
+import { checkStop } from "./membership/checks/check-stop.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
 import { joinCluster, type Start } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
@@ -29,6 +30,7 @@ import {
   type PeersVerdict,
   type Step,
 } from "./rules/next-step.ts";
+import type { Readiness } from "./rules/readiness/judge-serving.ts";
 import type { RecoveryOrder } from "./rules/recovery-request.ts";
 import type { AgentContext, Upkeep } from "./state/agent-context.ts";
 import { LocalMachine } from "./state/local-machine.ts";
@@ -115,6 +117,11 @@ export class Supervisor implements AgentApi {
 
   status(): Promise<MachineStatus> {
     return this.#local.readStatus();
+  }
+
+  /** Asks the other agents whether one more machine may stop. @throws once the agent has stopped. */
+  checkStop(): Promise<Readiness> {
+    return checkStop(this.#local, this.#life.signal);
   }
 
   inspect(query: InspectionQuery): Promise<MachineStatus> {
@@ -357,7 +364,10 @@ export class Supervisor implements AgentApi {
       void this.#upkeep(local, scope);
       return untilAborted(process.exited, scope).catch(() => undefined);
     });
-    if (stop.aborted) return { type: "exit", code: (await process.shutDown()).code };
+    if (stop.aborted) {
+      local.activity = { type: "stopping" };
+      return { type: "exit", code: (await process.shutDown()).code };
+    }
     if (exit === undefined) await process.kill();
     local.setProcess(undefined);
     local.activity = { type: "starting" };

@@ -27,7 +27,7 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   agent: [
     ["."],
     ["operator"],
-    ["defaults", "jobs", "recovery", "upkeep"],
+    ["defaults", "jobs", "monitoring", "recovery", "upkeep"],
     ["backup", "membership"],
     ["api"],
     ["state"],

@@ -243,7 +243,7 @@ const BACKUP_STATUS = defineObject<BackupStatus>({
 });
 
 const ACTIVITY = defineObject<Activity>({
-  type: v.picklist(["starting", "running", "waiting", "frozen", "failed"]),
+  type: v.picklist(["starting", "running", "waiting", "frozen", "failed", "stopping"]),
   reason: v.optional(PROSE),
 });
 

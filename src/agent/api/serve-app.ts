@@ -1,4 +1,4 @@
-/** Serves the agent's app at one address, within limits that keep one caller from shutting out the others. */
+/** Serves one of the agent's apps at one address, within limits that keep one caller from shutting out the others. */
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { Logger } from "#lib/log/logger.ts";
@@ -9,7 +9,7 @@ import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { rawOf } from "#wire/server/tls-handshake.ts";
 import type { AgentApp } from "./agent-app.ts";
 
-/** Beyond this, each new connection ends another. The local socket has a count of its own. */
+/** Beyond this, each new connection ends another. Each listener has a count of its own. */
 const CONNECTIONS_MAX = 256;
 
 const LIMITS: ListenerLimits = {
@@ -27,14 +27,15 @@ const LIMITS: ListenerLimits = {
 };
 
 export interface ServeOptions extends ListenOptions {
-  /** Undefined for the local socket. */
+  /** Undefined for the local socket and the status port. */
   readonly tls: ServerTls | undefined;
   readonly logger: Logger;
 }
 
 /** @throws EnvironmentError listen_failed */
-export function serveApp(app: AgentApp, options: ServeOptions): Promise<Listener> {
-  const handle = getRequestListener(app.fetch);
+export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): Promise<Listener> {
+  // HAProxy's checks use HTTP/1.0 without a Host header, which hono rejects unless it has a default.
+  const handle = getRequestListener(app.fetch, { hostname: "localhost" });
   const warn = throttledLog((msg, fields) => options.logger.warn(msg, fields));
   const open = new Set<Socket>();
   const verified = new WeakSet<Socket>();

@@ -13,6 +13,7 @@ import {
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
+import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { DEFAULT_AGENT_PORT } from "../rules/contact.ts";
@@ -49,6 +50,15 @@ export const JOIN_FLAGS = {
       1,
       65_535,
     ),
+    "listen-status": {
+      ...text(
+        "address that serves /readyz, /safe-to-stop and the agent's /metrics over plain HTTP, such as 0.0.0.0:2385; needs a join URL",
+        "",
+        "HOST:PORT",
+      ),
+      fallback: undefined,
+      parse: (given: string) => (given === "" ? undefined : parseHostPort(given)),
+    },
     watchdog: duration(
       "kill a member that hangs for this long, and exit; 0s is off; if unset, systemd's WatchdogSec= applies",
       "0s",

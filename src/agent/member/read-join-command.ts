@@ -5,6 +5,7 @@ import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, valuesOf } from "#lib/flags/parse.ts";
 import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
+import type { HostPort } from "#lib/host-port.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
 import type { Credentials } from "./cluster-access.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
@@ -23,6 +24,8 @@ export interface JoinCommand {
   readonly fallsBackToProxy: boolean;
   /** A member that hangs for this long is killed. 0 means never. */
   readonly watchdogMs: number;
+  /** `--listen-status`, if it is set. */
+  readonly statusAddress: HostPort | undefined;
 }
 
 /** A healthy member under load can take a good part of a second to answer. */
@@ -76,9 +79,10 @@ export function readJoinCommand(
     throw new UsageError("the join URL is missing", {
       advice: "set QUORATE_JOIN_URL, --secret-file or --discovery; `quorate new --signed` creates one",
     });
-  if (!hasJoinUrl) rejectSignedOnly(settings, address);
+  if (!hasJoinUrl) rejectSignedOnly(settings, values);
   const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
-  return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs: values.watchdog };
+  const { watchdog: watchdogMs, listenStatus: statusAddress } = values;
+  return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs, statusAddress };
 }
 
 /** Drops the other flags, among which is the join URL. */
@@ -88,7 +92,7 @@ function toCredentials(values: JoinValues): Credentials {
 }
 
 /** Only a signed report says which cluster to join, and the keys for backups and for the port come from the secret. */
-function rejectSignedOnly({ policy, agentPort }: AgentSettings, address: string): void {
+function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, listenStatus }: JoinValues): void {
   const uses = {
     "--address": address !== "",
     "--join-only": policy.joinOnly,
@@ -96,6 +100,7 @@ function rejectSignedOnly({ policy, agentPort }: AgentSettings, address: string)
     "--discovery-fallback wait": policy.isSpare,
     "--backup-to": policy.takesBackups,
     "--agent-port": agentPort !== undefined,
+    "--listen-status": listenStatus !== undefined,
   };
   for (const [flag, isUsed] of Object.entries(uses)) {
     if (isUsed)

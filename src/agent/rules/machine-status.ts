@@ -59,7 +59,7 @@ export interface MachineStatus extends Contact {
 
 export interface Activity {
   /** `failed` means that a recovered cluster's first member does not start. The agent keeps trying. */
-  readonly type: "starting" | "running" | "waiting" | "frozen" | "failed";
+  readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
   /** The reason for waiting. For `failed`, the last lines of the member's log. */
   readonly reason?: string | undefined;
 }

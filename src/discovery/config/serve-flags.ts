@@ -17,6 +17,7 @@ import {
   variableName,
 } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
@@ -363,18 +364,6 @@ function parseHttpAddress(given: string): HttpAddress {
   if (match === null) throw new Error("expected http://HOST:PORT or https://HOST:PORT");
   const { host, port } = parseHostPort(decodeZone(match[2] ?? ""));
   return { scheme: match[1]?.toLowerCase() === "https" ? "https" : "http", host, port };
-}
-
-/** Parses `HOST:PORT`, with IPv6 addresses in brackets. An empty host means all addresses. */
-function parseHostPort(given: string): HostPort {
-  const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d{1,5})$/.exec(given);
-  const port = Number(match?.[3]);
-  if (match === null || port > 65_535) throw new Error("expected HOST:PORT, or [ADDRESS]:PORT for IPv6");
-  const [, ipv6, name] = match;
-  if (ipv6 !== undefined && isIP(ipv6) !== 6) throw new Error("expected an IPv6 address in the brackets");
-  if (name !== undefined && !/^[A-Za-z0-9._-]*$/.test(name))
-    throw new Error("expected a host name or address");
-  return { host: ipv6 ?? (name === "" ? "::" : (name ?? "")), port };
 }
 
 /** The port defaults to 53. The host must be an IP address, because it also authorises zone transfers. */

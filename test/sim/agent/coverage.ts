@@ -79,6 +79,7 @@ export const AGENT_STATES = [
   "leave rejected",
   "leave held",
   "moved aside",
+  "safe to stop",
   "backup taken",
   "backup turn contended",
   "token created again",

@@ -1,8 +1,8 @@
 /** One machine with its service manager, which starts the agent again whenever it ends. Scripts and faults use the same methods. */
 
-import type { AgentApi } from "#agent/ports/agent-api.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
+import type { Supervisor } from "#agent/supervisor.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { isExpected } from "#lib/errors.ts";
 import type { Protection } from "#wire/signed/protection.ts";
@@ -49,7 +49,7 @@ export class Host implements Place {
   isOn = false;
   pausedUntilMs = 0;
   clockAheadMs = 0;
-  agent: { readonly process: Process; readonly api: AgentApi; readonly stop: AbortController } | undefined;
+  agent: { readonly process: Process; readonly api: Supervisor; readonly stop: AbortController } | undefined;
   member: EtcdMember | undefined;
   /** The error with which the agent last exited. */
   rejection: ErrorCode | undefined;

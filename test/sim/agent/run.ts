@@ -2,6 +2,7 @@
 import { Random } from "../random.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { checkHealing, findIllness } from "./checkers/cluster-heals.ts";
+import { keepAskingToStop } from "./checkers/stop-is-safe.ts";
 import { ACCIDENTS, type AgentState, EVENTS, type Fault } from "./coverage.ts";
 import { injectFaults } from "./faults.ts";
 import { type Settings, World } from "./world.ts";
@@ -27,6 +28,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome
   try {
     world.note(JSON.stringify(world.settings));
     await world.run(async () => {
+      keepAskingToStop(world);
       if (!disturbsFounding)
         world.check(
           await world.waitFor(() => findIllness(world) === undefined, 60_000),

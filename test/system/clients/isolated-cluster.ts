@@ -14,17 +14,20 @@ export interface IsolatedCluster {
   readonly joinUrl: string;
   /** Machine N is infraN, at 10.0.1.N, and has its data in infraN.etcd. */
   readonly machines: readonly Program[];
+  /** Starts machine N again. */
+  readonly start: (n: number) => Program;
   /** Runs `quorate` with the join URL in its environment. */
   readonly run: (line: string, env?: Variables) => Promise<Finished>;
   /** Like `run`, but requires success. */
   readonly ok: (line: string, env?: Variables) => Promise<string>;
 }
 
-/** Returns without waiting for the founders. */
+/** Returns without waiting for the founders. @param getFlags Returns more flags of `quorate join` for an address. */
 export async function startIsolatedCluster(
   lab: Lab,
   etcd: EtcdBinaries,
   size: number,
+  getFlags: (address: string) => readonly string[] = () => [],
 ): Promise<IsolatedCluster> {
   const addresses = Array.from({ length: size }, (_, at) => `10.0.1.${at + 1}`);
   const namespace = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
@@ -34,16 +37,18 @@ export async function startIsolatedCluster(
   const joinUrl = await service.newSignedToken(size);
   const withUrl = (env?: Variables) => ({ place, env: { QUORATE_JOIN_URL: joinUrl, ...env } });
   const member = [etcd.etcd, ...(etcd.command ?? []), ...STEADY, "--bcrypt-cost=4"];
-  const machines = addresses.map((address, at) => {
-    const name = `infra${at + 1}`;
-    const flags = [`--address=${address}`, `--name=${name}`, "--backup-to=backups"];
+  const start = (n: number): Program => {
+    const name = `infra${n}`;
+    const address = `10.0.1.${n}`;
+    const flags = [`--address=${address}`, `--name=${name}`, "--backup-to=backups", ...getFlags(address)];
     return lab.start(name, QUORATE, ["join", ...flags, "--", ...member], withUrl());
-  });
+  };
   return {
     place,
     service,
     joinUrl,
-    machines,
+    machines: addresses.map((_, at) => start(at + 1)),
+    start,
     run: (line, env) => lab.run(QUORATE, line.split(" "), withUrl(env)),
     ok: (line, env) => lab.ok(QUORATE, line.split(" "), withUrl(env)),
   };

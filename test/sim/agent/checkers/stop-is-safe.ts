@@ -1,0 +1,58 @@
+/** Whenever a machine says that one more may stop, its cluster keeps a quorum without any one of its voters. */
+import type { Readiness } from "#agent/rules/readiness/judge-serving.ts";
+import { isExpected } from "#lib/errors.ts";
+import type { Cluster } from "../etcd/cluster.ts";
+import type { EtcdMember } from "../etcd/etcd-member.ts";
+import { type Entry, listVoters } from "../etcd/log.ts";
+import type { Host } from "../host.ts";
+import type { World } from "../world.ts";
+
+const ASK_EVERY_MS = 1700;
+/** A member notices the loss of its leader only after an election timeout and a tick. */
+const UNNOTICED_MS = 2000;
+
+/** Asks the machines in turn, for as long as the world runs. */
+export function keepAskingToStop(world: World, turn = 0): void {
+  const host = world.hosts[turn % world.hosts.length];
+  if (host?.agent?.process.isPaused === false) askToStop(host).catch((error: unknown) => world.fail(error));
+  world.time.after(ASK_EVERY_MS, () => keepAskingToStop(world, turn + 1));
+}
+
+/** A fault that strikes after the question cannot be known, so a member counts if it ran at the question or at the answer. */
+export async function askToStop(host: Host): Promise<Readiness | undefined> {
+  const { world, agent } = host;
+  const askedAtMs = world.time.now;
+  const committed = new Map(world.clusters.map((cluster) => [cluster, cluster.committed]));
+  const running = listRunning(world);
+  const verdict = await agent?.api.checkStop().catch((error: unknown) => {
+    if (!isExpected(error)) throw error;
+    return undefined;
+  });
+  if (!verdict?.isReady) return verdict;
+  world.reach("safe to stop");
+  running.push(...listRunning(world));
+  const survives = (cluster: Cluster, entry: Entry): boolean => {
+    const voters = listVoters(entry);
+    const index = committed.get(cluster)?.index ?? 0;
+    const healthy = voters.filter(
+      ({ id }) =>
+        (cluster.heardAtMs.get(id) ?? 0) >= askedAtMs - UNNOTICED_MS &&
+        running.some(
+          (each) => each.id === id && each.data.cluster === cluster && each.data.last.index >= index,
+        ),
+    );
+    return healthy.length - 1 > voters.length / 2;
+  };
+  const isSafe = world.clusters.some(
+    (cluster) =>
+      survives(cluster, cluster.committed) || survives(cluster, committed.get(cluster) ?? cluster.first),
+  );
+  world.check(isSafe, "stop-is-safe", `${host.name} says that ${verdict.reason}`);
+  return verdict;
+}
+
+function listRunning({ hosts }: World): EtcdMember[] {
+  return hosts.flatMap(({ member, agent }) =>
+    member?.isActive && !agent?.stop.signal.aborted ? member : [],
+  );
+}
