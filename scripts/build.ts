@@ -77,8 +77,8 @@ const api: BuildOptions = {
 
 /** One file, because the library imports its credential providers on demand, and an upgrade may have removed them by then. */
 const s3: BuildOptions = {
-  ...bundle(S3),
-  output: { ...bundle(S3).output, codeSplitting: false, minify: true },
+  ...bundle(S3, [ERRORS]),
+  output: { ...bundle(S3, [ERRORS]).output, codeSplitting: false, minify: true },
 };
 
 const certificateLibraries: BuildOptions = {

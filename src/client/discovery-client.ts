@@ -85,7 +85,7 @@ export class DiscoveryClient {
       key,
       timeoutMs,
       url: new ZonedUrl(server),
-      http: HttpClient.fromFiles(this.#tls, undefined, serverName),
+      http: HttpClient.fromFiles(this.#tls, { serverName }),
     };
   }
 

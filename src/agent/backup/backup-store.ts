@@ -2,7 +2,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { codeOf, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { codeOf, hasCode, messageOf, RefusedError, toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { printable } from "#lib/terminal/printable.ts";
@@ -163,8 +163,9 @@ export class BackupStore {
   }
 
   #failure(action: string, cause: unknown): BackupError {
-    const reason = printable(truncate(messageOf(cause) || codeOf(cause), CAUSE_LENGTH_MAX));
-    return new BackupError(action, `${this.location}: ${reason}`);
+    const { problem, advice } = toProblem(cause);
+    const reason = printable(truncate(problem || codeOf(cause), CAUSE_LENGTH_MAX));
+    return new BackupError(action, `${this.location}: ${reason}`, { advice });
   }
 }
 

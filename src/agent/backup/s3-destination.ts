@@ -1,6 +1,5 @@
-/** Keeps backups in an S3 bucket. The library finds the credentials, the region and the endpoint as AWS's own tools do. */
+/** Keeps backups in an S3 bucket. */
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -9,18 +8,24 @@ import {
   GetObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
-  S3Client,
+  type S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { blocks } from "./blocks.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
+import type { CallOptions } from "./s3/aws-http-handler.ts";
+import { openS3Client } from "./s3/open-s3-client.ts";
 
 /** One part is in memory at a time. S3 accepts 10,000 parts, so it rejects a backup above 156 GiB. */
 const PART_BYTES = 16 * 1024 * 1024;
 /** A longer listing fails, because a hostile server could send empty pages without end. */
 const PAGES_MAX = 1000;
-const CONNECT_TIMEOUT_MS = 10_000;
-const IDLE_TIMEOUT_MS = 60_000;
+/** A longer listing fails. This is room for 100,000 backups. */
+const LISTING_BYTES_MAX = 64 * 1024 * 1024;
+/** A longer download fails, because no backup that we have stored is longer. */
+const OBJECT_BYTES_MAX = 10_000 * PART_BYTES;
+/** A server may need several minutes to join the parts of a large upload. */
+const COMPLETION_STEPS = 15;
 const ABORT_TIMEOUT_MS = 5000;
 
 export class S3Destination implements Destination {
@@ -28,8 +33,8 @@ export class S3Destination implements Destination {
   readonly #bucket: string;
   /** Empty, or ends with a slash. */
   readonly #folder: string;
-  readonly #options: { readonly abortSignal: AbortSignal };
-  #client: S3Client | undefined;
+  readonly #options: CallOptions;
+  #client: Promise<S3Client> | undefined;
 
   /** @param location `s3://BUCKET/PREFIX` */
   constructor(location: string, abortSignal: AbortSignal) {
@@ -42,9 +47,13 @@ export class S3Destination implements Destination {
 
   async *list(prefix: string): AsyncGenerator<StoredFile> {
     const request = { Bucket: this.#bucket, Prefix: this.#folder + prefix };
+    const s3 = await this.#open();
+    let bytes = 0;
+    const options: CallOptions = { ...this.#options, onResponse: (length) => void (bytes += length) };
     for (let count = 0, next: string | undefined; count < PAGES_MAX; count++) {
       const command = new ListObjectsV2Command({ ...request, ContinuationToken: next });
-      const page = await this.#s3.send(command, this.#options);
+      const page = await s3.send(command, options);
+      if (bytes > LISTING_BYTES_MAX) throw new Error(`the listing is longer than ${LISTING_BYTES_MAX} bytes`);
       for (const { Key = "", Size = 0 } of page.Contents ?? [])
         yield { name: Key.slice(this.#folder.length), bytes: Size };
       next = page.NextContinuationToken;
@@ -54,7 +63,8 @@ export class S3Destination implements Destination {
   }
 
   async put(name: string, content: Chunks): Promise<void> {
-    const [s3, options, object] = [this.#s3, this.#options, this.#object(name)];
+    const [s3, options, object] = [await this.#open(), this.#options, this.#object(name)];
+    const patient: CallOptions = { ...options, steps: COMPLETION_STEPS };
     const parts = [];
     let upload: (typeof object & { UploadId: string | undefined }) | undefined;
     try {
@@ -75,7 +85,7 @@ export class S3Destination implements Destination {
         if (isLast)
           await s3.send(
             new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }),
-            options,
+            patient,
           );
       }
     } catch (error) {
@@ -87,38 +97,22 @@ export class S3Destination implements Destination {
   }
 
   async *get(name: string): AsyncGenerator<Uint8Array> {
-    const { Body } = await this.#s3.send(new GetObjectCommand(this.#object(name)), this.#options);
+    const s3 = await this.#open();
+    const options: CallOptions = { ...this.#options, downloadBytesMax: OBJECT_BYTES_MAX };
+    const { Body } = await s3.send(new GetObjectCommand(this.#object(name)), options);
     yield* Body as AsyncIterable<Uint8Array>;
   }
 
   async remove(name: string): Promise<void> {
-    await this.#s3.send(new DeleteObjectCommand(this.#object(name)), this.#options);
+    const s3 = await this.#open();
+    await s3.send(new DeleteObjectCommand(this.#object(name)), this.#options);
   }
 
   #object(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#folder + name };
   }
 
-  get #s3(): S3Client {
-    return (this.#client ??= newClient(process.env));
+  #open(): Promise<S3Client> {
+    return (this.#client ??= openS3Client());
   }
-}
-
-function newClient(env: NodeJS.ProcessEnv): S3Client {
-  const { region } = new S3Client({}).config;
-  const bundle = env["AWS_CA_BUNDLE"];
-  return new S3Client({
-    // Other servers need no region, and AWS redirects to the right one.
-    region: () => region().catch(() => env["AWS_DEFAULT_REGION"] || "us-east-1"),
-    followRegionRedirects: true,
-    // Other servers rarely have a DNS name for each bucket, or AWS's newer checksums.
-    forcePathStyle: Boolean(env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"]),
-    requestChecksumCalculation: "WHEN_REQUIRED",
-    responseChecksumValidation: "WHEN_REQUIRED",
-    requestHandler: {
-      connectionTimeout: CONNECT_TIMEOUT_MS,
-      socketTimeout: IDLE_TIMEOUT_MS,
-      httpsAgent: { proxyEnv: env, ...(bundle && { ca: readFileSync(bundle) }) },
-    },
-  });
 }

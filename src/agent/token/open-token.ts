@@ -14,7 +14,7 @@ export function openToken(settings: TokenSettings, signal: AbortSignal): SignedT
   const url = parseTokenUrl(pageUrl);
   const proxy = parseProxy(settings.proxy);
   // Each request reads the certificates again, because they may have been renewed.
-  const openClient = (): HttpClient => HttpClient.fromFiles(settings.tls, proxy);
+  const openClient = (): HttpClient => HttpClient.fromFiles(settings.tls, { proxy });
   openClient();
   return new SignedToken({ url, signal, http: { request: (...args) => openClient().request(...args) } }, key);
 }

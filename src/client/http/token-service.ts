@@ -2,6 +2,7 @@
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
+import type { Environment } from "#wire/client/proxy-for.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./excerpt.ts";
@@ -34,10 +35,17 @@ const REFUSAL_LENGTH_MAX = 300;
 
 /**
  * @param proxy `--discovery-proxy`, or empty.
+ * @param environment Has the proxy variables. The default is this process's.
  * @throws RefusedError token_url, discovery_proxy; EnvironmentError file_unreadable.
  */
-export function tokenService(tokenUrl: string, tls: TlsFiles, proxy = ""): TokenService {
-  return { url: parseTokenUrl(tokenUrl), http: HttpClient.fromFiles(tls, parseProxy(proxy)) };
+export function tokenService(
+  tokenUrl: string,
+  tls: TlsFiles,
+  proxy = "",
+  environment?: Environment,
+): TokenService {
+  const url = parseTokenUrl(tokenUrl);
+  return { url, http: HttpClient.fromFiles(tls, { proxy: parseProxy(proxy), environment }) };
 }
 
 /** @throws UnreachableError, or the abort reason of the signal. */

@@ -10,7 +10,7 @@ import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
 import { type CallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";
-import { discoveryAuthorities } from "#wire/pki/secure-context.ts";
+import { chooseTrust } from "#wire/pki/trust.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -195,7 +195,7 @@ function pairOf(kv: KeyValue | Encoded): RegistryPair {
 
 function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {
   const [ca, key, cert] = [config.caFile, config.keyFile, config.certFile].map(readPem);
-  const secureContext = createSecureContext({ ca: ca ?? discoveryAuthorities(), key, cert });
+  const secureContext = createSecureContext({ ...chooseTrust(ca), key, cert });
   return {
     options: ({ socketPath }) => ({
       secureContext,

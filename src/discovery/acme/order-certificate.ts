@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
 import { EnvironmentError } from "#lib/errors.ts";
 import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
-import { proxyFor } from "#wire/client/proxy-for.ts";
-import { discoveryAuthorities } from "#wire/pki/secure-context.ts";
+import { chooseProxy } from "#wire/client/proxy-for.ts";
+import { chooseTrust } from "#wire/pki/trust.ts";
 
 export interface CertificateOrder {
   /** The URL of the CA's ACME directory (RFC 8555 §7.1.1). */
@@ -77,10 +77,7 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
  * library then also leaves retries to us. The setting is global, so a process runs one order at a time.
  */
 function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
-  const client = new HttpClient({
-    tls: () => ({ ca: discoveryAuthorities() }),
-    proxyFor: ({ host, port }) => proxyFor(host, port, process.env),
-  });
+  const client = new HttpClient({ tls: chooseTrust, proxyFor: chooseProxy });
   acme.axios.defaults.adapter = async (config) => {
     const url = new URL(config.url ?? "");
     if (url.protocol !== "https:") throw failure(`the CA named ${url.href}, which is not an https URL`);

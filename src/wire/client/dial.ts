@@ -3,12 +3,14 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
+import { unescape as unescapeUrl } from "node:querystring";
 import type { ConnectionOptions } from "node:tls";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { http } from "#lib/node-http.ts";
 import { nodeTls } from "#lib/node-tls.ts";
 import { socketLookup } from "#lib/resolver.ts";
+import { chooseTrust } from "../pki/trust.ts";
 import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
 
@@ -118,7 +120,7 @@ async function openTunnel(
     method: "CONNECT",
     path,
     headers: { Host: path, ...basicAuth("Proxy-Authorization", proxy) },
-    createConnection: () => openSocket(urlTarget(proxy), { dialTimeoutMs }),
+    createConnection: () => openSocket(urlTarget(proxy), { dialTimeoutMs, tls: chooseTrust }),
   });
   try {
     const connected = await once(request.end(), "connect", { signal });
@@ -139,7 +141,8 @@ async function openTunnel(
 /** @returns the header for the credentials in a URL, if it has any. */
 export function basicAuth(header: string, { username, password }: URL): Record<string, string> {
   if (username === "" && password === "") return {};
+  // Unlike decodeURIComponent, this accepts a password with a bare "%".
   return {
-    [header]: `Basic ${Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64")}`,
+    [header]: `Basic ${Buffer.from(unescapeUrl(`${username}:${password}`)).toString("base64")}`,
   };
 }

@@ -9,13 +9,15 @@ import { readBody } from "#lib/bytes/read-body.ts";
 import { codeOf, EnvironmentError, formatProblem, messageOf, type Problem, toProblem } from "#lib/errors.ts";
 import { settingName } from "#lib/flags/setting-name.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { discoveryAuthorities } from "../pki/secure-context.ts";
 import type { TlsFiles } from "../pki/tls.ts";
-import { basicAuth, type DialOptions, dial } from "./dial.ts";
+import { chooseTrust } from "../pki/trust.ts";
+import { basicAuth, type DialOptions } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
 import { failureText } from "./failure-text.ts";
 import { HandshakeAllowance } from "./handshake-allowance.ts";
 import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
+import { chooseProxy, describeRoute, type Environment } from "./proxy-for.ts";
+import { routeRequest } from "./route-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
 
 interface RequestContent {
@@ -50,7 +52,19 @@ export interface HttpClientOptions extends DialOptions {
   readonly proxyFor?: (target: DialTarget) => URL | undefined;
 }
 
-type Attempt = DialOptions & { readonly signal: AbortSignal };
+export interface RouteOptions {
+  /** A proxy for all requests, which wins over the environment. */
+  readonly proxy?: URL | undefined;
+  /** Has the proxy variables. The default is this process's. */
+  readonly environment?: Environment | undefined;
+  readonly serverName?: string | undefined;
+}
+
+interface Attempt extends DialOptions {
+  readonly signal: AbortSignal;
+  /** Called before each request, with undefined for a direct one. */
+  readonly onRoute: (proxy: URL | undefined) => void;
+}
 
 export interface HttpResponse {
   readonly status: number;
@@ -67,9 +81,15 @@ export class UnreachableError extends EnvironmentError {
   /** The time limit was reached. The connection itself may have been healthy. */
   readonly timedOut: boolean;
 
-  constructor(url: URL, { problem, advice }: Problem, timedOut: boolean, options?: ErrorOptions) {
-    super("unreachable", `cannot reach ${url.origin}: ${problem}`, { ...options, advice });
-    this.reason = formatProblem({ problem, advice });
+  constructor(
+    url: URL,
+    { problem, advice }: Problem,
+    timedOut: boolean,
+    { proxy, ...options }: ErrorOptions & { readonly proxy?: URL | undefined } = {},
+  ) {
+    const route = describeRoute(proxy);
+    super("unreachable", `cannot reach ${url.origin}${route}: ${problem}`, { ...options, advice });
+    this.reason = formatProblem({ problem: problem + route, advice });
     this.timedOut = timedOut;
   }
 }
@@ -153,18 +173,19 @@ export class HttpClient {
   }
 
   /** @throws EnvironmentError file_unreadable */
-  static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL, serverName?: string): HttpClient {
+  static fromFiles(
+    { caFile, certFile, keyFile }: TlsFiles,
+    { proxy, environment, serverName }: RouteOptions = {},
+  ): HttpClient {
+    const ca = readPem(caFile);
     const tls = {
-      ca: readPem(caFile),
       cert: readPem(certFile),
       key: readPem(keyFile),
-      // Like Go and curl, we trust every certificate in the file, even if it is not a root.
-      allowPartialTrustChain: caFile !== "",
       ...(serverName !== undefined && { servername: serverName }),
     };
     return new HttpClient({
-      tls: () => ({ ...tls, ca: tls.ca ?? discoveryAuthorities() }),
-      proxyFor: () => proxy,
+      tls: () => ({ ...tls, ...chooseTrust(ca) }),
+      proxyFor: (target) => proxy ?? chooseProxy(target, environment),
       dialTimeoutMs: DIAL_TIMEOUT_MS,
     });
   }
@@ -179,7 +200,15 @@ export class HttpClient {
         ? undefined
         : new IoTimeout(timeoutMs, () => timeout.abort(`no answer within ${timeoutMs / 1000}s`));
     const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
-    const attempt = { signal: either, allowance: this.#allowance, onProgress: () => timer?.refresh() };
+    let proxy: URL | undefined;
+    const attempt: Attempt = {
+      signal: either,
+      allowance: this.#allowance,
+      onProgress: () => timer?.refresh(),
+      onRoute: (chosen) => {
+        proxy = chosen;
+      },
+    };
     try {
       const response = await (request.redirect === "manual"
         ? this.#send(url, request, attempt)
@@ -188,11 +217,13 @@ export class HttpClient {
     } catch (cause) {
       signal?.throwIfAborted();
       const timedOut = timeout.signal.aborted;
-      let reason = timedOut ? { problem: String(timeout.signal.reason) } : explain(cause);
+      let reason = timedOut ? { problem: String(timeout.signal.reason) } : explainFailure(cause);
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
         reason = maybeCertificate();
-      throw new UnreachableError(url, reason, timedOut, { cause });
+      if (proxy !== undefined && (timedOut || isProxyFailure(cause)))
+        reason = { ...reason, advice: "check the proxy, or see `quorate docs reference/outgoing-requests`" };
+      throw new UnreachableError(url, reason, timedOut, { cause, proxy });
     } finally {
       timer?.clear();
     }
@@ -226,19 +257,9 @@ export class HttpClient {
     const path = url.pathname + url.search;
     const headers = { Host: url.host, ...basicAuth("Authorization", url), ...headersOf(request) };
     const options = { ...this.#options, ...attempt, target, method: request.method, path, headers };
-    if (proxy === undefined || target.secure) {
-      const socket = proxy && (await dial(target, { ...options, proxy }));
-      return finishRequest(startRequest({ ...options, socket }), request.body);
-    }
-    // Like Go, we tunnel only TLS, because few proxies allow other tunnels.
-    const proxied = startRequest({
-      ...options,
-      target: urlTarget(proxy),
-      tls: undefined,
-      path: url.origin + path,
-      headers: { ...headers, ...basicAuth("Proxy-Authorization", proxy) },
-    });
-    return finishRequest(proxied, request.body);
+    attempt.onRoute(proxy);
+    const outgoing = await routeRequest(url.origin, { ...options, proxy });
+    return finishRequest(outgoing, request.body);
   }
 }
 
@@ -309,7 +330,13 @@ const reasons = (): Readonly<Record<string, Problem>> => ({
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: maybeCertificate(),
 });
 
-function explain(error: unknown): Problem {
+/** Through a proxy, only TLS is a matter between us and the server. */
+function isProxyFailure(error: unknown): boolean {
+  return !/CERT|SIGNATURE|^ERR_SSL/.test(codeOf(error));
+}
+
+/** Puts a network failure into words. The advice is for a discovery service. */
+export function explainFailure(error: unknown): Problem {
   // A name with several addresses fails once for each.
   const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
   const code = found instanceof Error && "code" in found ? found.code : undefined;

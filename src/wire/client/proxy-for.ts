@@ -4,24 +4,65 @@
  */
 
 import { isIP } from "node:net";
-import { UsageError } from "#lib/errors.ts";
+import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { Networks } from "#lib/networks.ts";
+import type { DialTarget } from "./dial-target.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
+ * Selects the proxy for an HTTP request to a bucket, a CA or a discovery service. docs/reference/outgoing-requests.md has
+ * the rules for users.
+ * @returns undefined for a direct connection.
+ * @throws EnvironmentError if the variable is invalid. Go would ignore it, and bypass the proxy without a word.
+ */
+export function chooseProxy(
+  { host, port, secure }: DialTarget,
+  environment: Environment = process.env,
+): URL | undefined {
+  // A link-local address, such as a cloud's metadata service, means another machine to the proxy.
+  if (/^(169\.254\.\d+\.\d+$|fe80:)/i.test(host)) return undefined;
+  const variable = secure ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const url = findProxyUrl(host, port, environment, variable);
+  if (url === undefined) return undefined;
+  if (/^https?:/i.test(url) && URL.canParse(url)) return new URL(url);
+  // The value may hold a password.
+  const name = environment[variable] ? variable : variable.toLowerCase();
+  throw new EnvironmentError("unreachable", `${name} is not the URL of an HTTP proxy`, {
+    advice: `expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, or add ${host} to NO_PROXY`,
+  });
+}
+
+/** Returns the words that follow a server's name in an error. They leave out the proxy's password. */
+export function describeRoute(proxy: URL | undefined): string {
+  return proxy === undefined ? "" : ` through the proxy ${proxy.host}`;
+}
+
+/**
+ * Selects the proxy exactly as a Go program, such as etcd, would.
  * @param variable gRPC always uses `HTTPS_PROXY`, even without TLS.
  * @returns undefined for a direct connection, which loopback hosts always get.
  */
 export function proxyFor(
   host: string,
   port: number,
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
   variable: "HTTPS_PROXY" | "HTTP_PROXY" = "HTTPS_PROXY",
 ): URL | undefined {
+  const url = findProxyUrl(host, port, environment, variable);
+  return url !== undefined && URL.canParse(url) ? new URL(url) : undefined;
+}
+
+function findProxyUrl(
+  host: string,
+  port: number,
+  environment: Environment,
+  variable: string,
+): string | undefined {
   const given = environment[variable] || environment[variable.toLowerCase()] || "";
   const exceptions = environment["NO_PROXY"] || environment["no_proxy"] || "";
   if (given === "" || isLocal(host) || isExcepted(host.toLowerCase(), port, exceptions)) return undefined;
-  const url = given.includes("://") ? given : `http://${given}`;
-  return URL.canParse(url) ? new URL(url) : undefined;
+  return given.includes("://") ? given : `http://${given}`;
 }
 
 function isLocal(host: string): boolean {

@@ -8,8 +8,9 @@ import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { matchesHost, namesOf } from "./host-name.ts";
 import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
 import { reloading } from "./reloading.ts";
-import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
+import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ClientTls } from "./tls.ts";
+import { systemAuthorities } from "./trust.ts";
 
 export interface ClientTlsOptions {
   /** The client certificate, for servers that request one. */

@@ -14,22 +14,6 @@ export interface TlsProtocol {
 
 export const DEFAULT_PROTOCOL: TlsProtocol = { minVersion: "TLSv1.2" };
 
-let trustStore: string[] | undefined;
-
-/** Returns the system's CAs, as Go does, or Node's own list if the system has no CAs. Loading them is slow. */
-export function systemAuthorities(): string[] {
-  trustStore ??= nodeTls().getCACertificates("system");
-  if (trustStore.length === 0) trustStore = nodeTls().getCACertificates("default");
-  return trustStore;
-}
-
-/** Returns the CAs for a discovery service. Node's default ignores the system's store and `SSL_CERT_FILE`, which etcd uses. */
-export function discoveryAuthorities(): string[] | undefined {
-  // In a clone, the public API may run under Node 18 or 20. They cannot list CAs, and use their default ones.
-  if (!Object.hasOwn(nodeTls(), "getCACertificates")) return undefined;
-  return [...systemAuthorities(), ...nodeTls().getCACertificates("extra")];
-}
-
 /** @throws EnvironmentError naming `paths` if OpenSSL rejects the options. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {

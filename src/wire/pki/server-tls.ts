@@ -7,8 +7,9 @@ import { certificateIn, certificatesIn, checkKeyPair, type KeyPairFiles, missing
 import { reloading } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
 import { openRevocations, refuseRevoked } from "./revocation.ts";
-import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
+import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ServerTls } from "./tls.ts";
+import { systemAuthorities } from "./trust.ts";
 
 export interface ServerTlsOptions {
   readonly files: KeyPairFiles;

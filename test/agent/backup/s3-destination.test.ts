@@ -5,6 +5,7 @@ import { expect, test, vi } from "vitest";
 import type { Destination } from "#agent/backup/destination.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { bytesOf } from "./memory-destination.ts";
+import { stubAwsVariables } from "./s3/fake-aws.ts";
 
 const PART = Buffer.alloc(16 * 1024 * 1024);
 const OBJECT = { Bucket: "bucket", Key: "a/b/name" };
@@ -24,9 +25,10 @@ async function openBucket(respond: (operation: string, input: Input) => object =
   const spy = vi.spyOn(S3Client.prototype, "send");
   spy.mockImplementation(((...args: Parameters<typeof send>) =>
     Promise.resolve().then(() => send(...args))) as never);
+  stubAwsVariables();
   const stop = new AbortController();
   const bucket = await openDestination("s3://bucket/a//b/", stop.signal);
-  return { bucket, requests, stop, getConfig: () => (spy.mock.contexts[0] as S3Client).config };
+  return { bucket, requests, stop };
 }
 
 async function list(bucket: Destination): Promise<unknown[]> {
@@ -93,24 +95,4 @@ test("a listing follows every page, even an empty one, and names the files witho
 test("a listing without an end fails", async () => {
   const { bucket, requests } = await openBucket(() => ({ IsTruncated: requests.length < 2000 }));
   await expect(list(bucket)).rejects.toThrow("1000 pages");
-});
-
-test.for([
-  [{}, { region: "us-east-1", forcePathStyle: false }],
-  [{ AWS_REGION: "first", AWS_DEFAULT_REGION: "second" }, { region: "first" }],
-  [{ AWS_DEFAULT_REGION: "second" }, { region: "second" }],
-  [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, { forcePathStyle: true }],
-  [{ AWS_ENDPOINT_URL_S3: "http://127.0.0.1:1" }, { forcePathStyle: true }],
-] as const)("with the variables %j, the client uses %j", async ([variables, expected]) => {
-  for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) vi.stubEnv(name, undefined);
-  const isolated = {
-    AWS_CONFIG_FILE: "/dev/null",
-    AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
-    AWS_EC2_METADATA_DISABLED: "true",
-  };
-  for (const [name, value] of Object.entries({ ...isolated, ...variables })) vi.stubEnv(name, value);
-  const { bucket, getConfig } = await openBucket();
-  await bucket.remove("name");
-  const { region, forcePathStyle } = getConfig();
-  expect({ region: await region(), forcePathStyle }).toMatchObject(expected);
 });

@@ -106,7 +106,13 @@ test.for([150, Number.POSITIVE_INFINITY])("a listing of %d MB fails only its own
     yield "</ListBucketResult>";
   }
   await startBucket((_request, response) => pipeline(list(), response, () => {}));
-  await expect(runJob("listBackups", LISTING, RUNNING)).rejects.toThrow("exceeded its limit of 384 MiB");
+  await expect(runJob("listBackups", LISTING, RUNNING)).rejects.toThrow("is longer than 4194304 bytes");
+});
+
+test("a job that uses too much memory is killed", async () => {
+  await startBucket();
+  // This is less than any Node process needs.
+  await expect(runJob("listBackups", LISTING, RUNNING, 48)).rejects.toThrow("exceeded its limit of 48 MiB");
 });
 
 test("an abort ends a job that waits for a bucket", async () => {

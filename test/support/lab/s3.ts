@@ -18,14 +18,22 @@ export interface S3Server {
   readonly env: { AWS_ENDPOINT_URL: string; AWS_ACCESS_KEY_ID: string; AWS_SECRET_ACCESS_KEY: string };
   readonly program: Program;
   /** Sends a signed request with curl. @returns the body. */
-  readonly send: (method: string, path: string) => Promise<string>;
+  readonly send: (method: string, path: string, ...curlFlags: string[]) => Promise<string>;
 }
 
-/** Resolves once the bucket accepts writes. @param host An address of `place`, at which clients reach the server. */
+export interface S3Options {
+  /** An address of `place`, at which clients reach the server. */
+  readonly host?: string;
+  readonly place?: Place;
+  /** More flags for SeaweedFS. */
+  readonly flags?: readonly string[];
+}
+
+/** Resolves once the bucket accepts writes. */
 export async function startS3(
   lab: Lab,
   weed: string,
-  { host = "127.0.0.1", place }: { host?: string; place?: Place } = {},
+  { host = "127.0.0.1", place, flags: ownFlags = [] }: S3Options = {},
 ): Promise<S3Server> {
   const dir = mkdtempSync(join(lab.dir, "s3-"));
   const credentials = [{ accessKey: ACCESS_KEY, secretKey: SECRET_KEY }];
@@ -42,7 +50,10 @@ export async function startS3(
     // No flag moves this socket.
     lab.onClose(() => rmSync(`/tmp/seaweedfs-${part}-grpc-${grpc}.sock`, { force: true }));
   }
-  const program = lab.start("SeaweedFS", weed, ["server", ...flags], { place, env: { TMPDIR: dir } });
+  const program = lab.start("SeaweedFS", weed, ["server", ...flags, ...ownFlags], {
+    place,
+    env: { TMPDIR: dir },
+  });
 
   const url = `http://${host}:${port}`;
   const curl = [

@@ -2,8 +2,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { dial } from "#wire/client/dial.ts";
+import { urlTarget } from "#wire/client/dial-target.ts";
 import { grpcTarget } from "#wire/client/grpc-target.ts";
-import { proxyFor } from "#wire/client/proxy-for.ts";
+import { chooseProxy, proxyFor } from "#wire/client/proxy-for.ts";
 
 const PROXY = { HTTPS_PROXY: "http://proxy.example:3128" };
 
@@ -50,3 +51,23 @@ test("dial tunnels through a proxy with CONNECT, and sends the proxy's credentia
     "the proxy refused to connect to [fd00::1]:1: 403",
   );
 });
+
+test.for([
+  ["http://service.example", { HTTP_PROXY: "plain:1", HTTPS_PROXY: "secure:1" }, "plain:1"],
+  ["https://service.example", { http_proxy: "plain:1", https_proxy: "secure:1" }, "secure:1"],
+  ["https://service.example", { HTTP_PROXY: "plain:1" }, undefined],
+  ["https://service.example", { HTTPS_PROXY: "socks5://proxy:1", no_proxy: "example" }, undefined],
+  ["http://169.254.169.254", { HTTP_PROXY: "plain:1" }, undefined],
+  ["http://[fe80::1]", { HTTP_PROXY: "plain:1" }, undefined],
+] as const)("chooseProxy chooses the route to %s with the environment %j", ([url, environment, proxy]) => {
+  expect(chooseProxy(urlTarget(new URL(url)), environment)?.host).toBe(proxy);
+});
+
+test.for(["socks5://user:secret@proxy:1", "http://user:secret@proxy:port"])(
+  "chooseProxy rejects %s without showing it",
+  (value) => {
+    expect(() => chooseProxy(urlTarget(new URL("https://service.example")), { https_proxy: value })).toThrow(
+      /^https_proxy is not the URL of an HTTP proxy(?!.*secret)/,
+    );
+  },
+);

@@ -74,7 +74,7 @@ export const backup = defineCommand({
       throw new UsageError("--to cannot be combined with --from or FILE");
     if (given.has("keep") && to === "") throw new UsageError("--keep needs --to");
     if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
-    if (from !== "") print(await readBackups(describeKind(values.secretFile), values, file));
+    if (from !== "") print(await readBackups(describeKind(values.secretFile, from), values, file));
     else if (to !== "") print(await storeRegistry(values, given));
     else if (file !== undefined)
       print(`Registry saved at ${file}: ${await saveRegistry(values, given, file)}`);
@@ -88,9 +88,9 @@ export const backup = defineCommand({
 
 const print = (lines: string): unknown => process.stdout.write(`${lines}\n`);
 
-function describeKind(secretFile: string): BackupKind {
+function describeKind(secretFile: string, location: string): BackupKind {
   return {
-    format: chooseFormat(secretFile),
+    format: chooseFormat(secretFile, location),
     owner: "the registry",
     advice: "check the location and the secret; for a cluster's backups, use `quorate backup`",
     headings: ["TIME", "SIZE"],
@@ -106,19 +106,20 @@ function readSecret(secretFile: string): string | undefined {
   return secretFile === process.env["QUORATE_SECRET_FILE"] && hasJoinSecret(secret) ? fromVariable : secret;
 }
 
-function chooseFormat(secretFile: string): BackupFormat {
+/** Only the encryption limits what a bucket can make us write to the disk, because we verify a download as it arrives. */
+function chooseFormat(secretFile: string, location: string): BackupFormat {
   const secret = readSecret(secretFile);
+  if (secret === undefined && location.startsWith("s3://"))
+    throw new UsageError("a backup in a bucket must be encrypted", {
+      advice: "set --secret-file to the file with its secret; `openssl rand -hex 32` creates a new one",
+    });
   if (secret === undefined) return PLAIN_FORMAT;
   if (/^[0-9a-f]{64}$/.test(secret)) return encryptedFormat(new TokenKey(secret), "discovery");
   throw new UsageError("the secret must be 64 lower-case hex digits, as from `openssl rand -hex 32`");
 }
 
 async function storeRegistry(values: Values, given: ReadonlySet<string>): Promise<string> {
-  const format = chooseFormat(values.secretFile);
-  if (format === PLAIN_FORMAT && values.to.startsWith("s3://"))
-    throw new UsageError("a backup in a bucket must be encrypted", {
-      advice: "set --secret-file to a file from `openssl rand -hex 32`",
-    });
+  const format = chooseFormat(values.secretFile, values.to);
   const store = new BackupStore(await openDestination(values.to), format);
   const folder = mkdtempSync(join(tmpdir(), "quorate-backup-"));
   try {

@@ -25,11 +25,11 @@ export async function askTokenAsMember(
 ): ReturnType<typeof askToken> {
   const { discovery, discoveryProxy, discoveryTls } = config;
   const { site, environment, program, origin } = launch;
+  // etcd itself uses the TLS files and the proxy variables only with --discovery-token.
+  const isQuorate = program !== "etcd" || readWrapper(launch) !== undefined;
   const ask = (files: TlsFiles): ReturnType<typeof askToken> =>
-    askToken(discovery, files, timeoutMs, discoveryProxy);
-  // etcd itself uses those files only with --discovery-token.
-  const usesFiles = program !== "etcd" || readWrapper(launch) !== undefined;
-  if (usesFiles && (discoveryTls.caFile || discoveryTls.certFile)) return ask(serviceTlsOf(config, launch));
+    askToken(discovery, files, timeoutMs, discoveryProxy, isQuorate ? environment : {});
+  if (isQuorate && (discoveryTls.caFile || discoveryTls.certFile)) return ask(serviceTlsOf(config, launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
   const own = file ? site.localPath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";

@@ -9,6 +9,7 @@ import { httpUrlsOf, readV3 } from "#client/v3/registry.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
+import type { Environment } from "#wire/client/proxy-for.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
@@ -22,16 +23,20 @@ import { withPort } from "./outside.ts";
 import { askService } from "./service.ts";
 import { askSignedToken } from "./signed-token.ts";
 
-/** @param proxy The value of `--discovery-proxy`. */
+/**
+ * @param proxy The value of `--discovery-proxy`.
+ * @param environment Has the proxy variables. The default is doctor's own.
+ */
 export async function askToken(
   tokenUrl: string,
   tls: TlsFiles,
   timeoutMs: number,
   proxy = "",
+  environment?: Environment,
 ): Promise<TokenFacts | SignedFacts> {
   let token: TokenService;
   try {
-    token = { ...tokenService(tokenUrl, tls, proxy), timeoutMs };
+    token = { ...tokenService(tokenUrl, tls, proxy, environment), timeoutMs };
   } catch (failure) {
     return { type: "invalid", reason: expectedFailure(failure).message };
   }
@@ -91,7 +96,9 @@ async function askServiceOfV3(
   timeoutMs: number,
 ): Promise<ServiceFacts | undefined> {
   const [url] = httpUrlsOf(config);
-  return url && (await askService({ url, http: HttpClient.fromFiles(config), timeoutMs }, config.token));
+  // A direct request shows whether only the proxy is in the way.
+  const http = HttpClient.fromFiles(config, { environment: {} });
+  return url && (await askService({ url, http, timeoutMs }, config.token));
 }
 
 async function failureOfRpc(

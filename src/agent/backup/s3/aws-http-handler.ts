@@ -1,0 +1,175 @@
+/**
+ * Sends the S3 library's requests, to a bucket and to STS or SSO, with our rules for trust and proxies. The library's own
+ * handler reads every response without a limit.
+ */
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { Readable } from "node:stream";
+import type { SecureContext } from "node:tls";
+import { buildQueryString, type HttpRequest, HttpResponse } from "@smithy/core/protocols";
+import { readBody } from "#lib/bytes/read-body.ts";
+import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
+import { nodeTls } from "#lib/node-tls.ts";
+import { urlTarget } from "#wire/client/dial-target.ts";
+import { explainFailure } from "#wire/client/http-client.ts";
+import { finishRequest, responseOf } from "#wire/client/http-request.ts";
+import { chooseProxy, describeRoute } from "#wire/client/proxy-for.ts";
+import { routeRequest } from "#wire/client/route-request.ts";
+import { chooseTrust } from "#wire/pki/trust.ts";
+import { withoutGuard } from "./guard-metadata-requests.ts";
+
+/** The library passes the options of `send` on to the handler. */
+export interface CallOptions {
+  readonly abortSignal?: AbortSignal;
+  /** If present, a successful response is streamed, and fails beyond this size. */
+  readonly downloadBytesMax?: number;
+  /** The number of steps that the server may take for its response. The default is 1. */
+  readonly steps?: number;
+  /** Called with the size of each response that is not streamed. */
+  readonly onResponse?: (bytes: number) => void;
+}
+
+/** A longer response fails, unless it is a download. A page of a listing has 1,000 names of at most 1 KiB. */
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
+/** An upload or a download fails unless it moves this much in a step, so a server cannot keep us waiting with a trickle. */
+const STEP_BYTES = 1024 * 1024;
+const STEP_MS = 60_000;
+const CONNECT_TIMEOUT_MS = 10_000;
+/** Not every server answers `Expect: 100-continue`. The AWS CLI waits as long. */
+const CONTINUE_TIMEOUT_MS = 1000;
+
+export class AwsHttpHandler {
+  readonly #ca: Buffer | undefined;
+  readonly #stepMs: number;
+  #secureContext: SecureContext | undefined;
+
+  /** @param ca The content of the user's CA bundle. */
+  constructor(ca: Buffer | undefined, stepMs = STEP_MS) {
+    this.#ca = ca;
+    this.#stepMs = stepMs;
+  }
+
+  /** Each request has its own connection. @throws EnvironmentError, whose cause tells the library whether to retry. */
+  handle(request: HttpRequest, options: object = {}): Promise<{ response: HttpResponse }> {
+    return withoutGuard(() => this.#send(request, options));
+  }
+
+  async #send(request: HttpRequest, options: CallOptions): Promise<{ response: HttpResponse }> {
+    const { abortSignal, downloadBytesMax, steps = 1, onResponse } = options;
+    const { protocol, hostname, port, method, headers } = request;
+    const url = new URL(`${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`);
+    const target = urlTarget(url);
+    const proxy = chooseProxy(target);
+    const query = buildQueryString(request.query);
+    // We never give the library a stream to send.
+    const body = request.body as Uint8Array | string | undefined;
+
+    const limitMs = this.#stepMs * (steps + Math.floor((body?.length ?? 0) / STEP_BYTES));
+    const timeout = new AbortController();
+    const timer = new IoTimeout(limitMs, () =>
+      timeout.abort(timeoutError(`no complete response within ${limitMs / 1000} s`)),
+    );
+    let outgoing: ClientRequest | undefined;
+    try {
+      outgoing = await routeRequest(url.origin, {
+        target,
+        proxy,
+        method,
+        path: query === "" ? request.path : `${request.path}?${query}`,
+        headers,
+        tls: () => ({ secureContext: this.#getSecureContext() }),
+        dialTimeoutMs: CONNECT_TIMEOUT_MS,
+        signal: AbortSignal.any(abortSignal ? [timeout.signal, abortSignal] : [timeout.signal]),
+      });
+      outgoing.setTimeout(this.#stepMs, () =>
+        timeout.abort(timeoutError(`no progress for ${this.#stepMs / 1000} s`)),
+      );
+      const incoming = await sendBody(outgoing, body);
+      const { statusCode = 0, statusMessage } = incoming;
+      if (statusCode === 407) throw new Error(`the proxy refused the request: 407 ${statusMessage}`);
+      const head = { statusCode, headers: incoming.headers as Record<string, string> };
+      if (downloadBytesMax !== undefined && statusCode < 300) {
+        outgoing.setTimeout(0);
+        const stream = Readable.from(limitDownload(incoming, downloadBytesMax, this.#stepMs));
+        return { response: new HttpResponse({ ...head, body: stream }) };
+      }
+      const bytes = await readBody(incoming, RESPONSE_BYTES_MAX);
+      outgoing.destroy();
+      onResponse?.(bytes.length);
+      return { response: new HttpResponse({ ...head, body: Readable.from([bytes]) }) };
+    } catch (error) {
+      outgoing?.destroy();
+      abortSignal?.throwIfAborted();
+      const cause: unknown = timeout.signal.reason ?? error;
+      const problem = `the request to ${url.origin}${describeRoute(proxy)} failed: ${explainFailure(cause).problem}`;
+      throw new EnvironmentError("unreachable", problem, { advice: this.#advise(cause), cause });
+    } finally {
+      timer.clear();
+    }
+  }
+
+  /** The library calls these two for its own handler's settings, which this one does not have. */
+  updateHttpClientConfig(): void {}
+
+  httpHandlerConfigs(): Record<string, never> {
+    return {};
+  }
+
+  #getSecureContext(): SecureContext {
+    return (this.#secureContext ??= nodeTls().createSecureContext(chooseTrust(this.#ca)));
+  }
+
+  #advise(cause: unknown): string | undefined {
+    const code = codeOf(cause);
+    if (code === "ERR_SSL_WRONG_VERSION_NUMBER") return "try http:// in the endpoint";
+    if (!/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(code)) return undefined;
+    return this.#ca === undefined
+      ? "add its CA to the system's, or set AWS_CA_BUNDLE to the CA's file"
+      : "add its CA to the file in AWS_CA_BUNDLE, ca_bundle or REQUESTS_CA_BUNDLE, which replaces the system's CAs";
+  }
+}
+
+/** A large body waits for "100 Continue", because a server that rejects it midway may close before we have read why. */
+function sendBody(request: ClientRequest, body: Uint8Array | string | undefined): Promise<IncomingMessage> {
+  if (!request.hasHeader("expect")) return finishRequest(request, body);
+  const send = (): void => {
+    if (!request.writableEnded) request.end(body);
+  };
+  const timer = setTimeout(send, CONTINUE_TIMEOUT_MS);
+  request.once("continue", send);
+  return responseOf(request).finally(() => clearTimeout(timer));
+}
+
+async function* limitDownload(
+  response: IncomingMessage,
+  bytesMax: number,
+  stepMs: number,
+): AsyncGenerator<Buffer> {
+  const timer = new IoTimeout(stepMs, () =>
+    response.destroy(new Error(`less than ${STEP_BYTES} bytes arrived in ${stepMs / 1000} s`)),
+  );
+  let bytes = 0;
+  let stepEnd = STEP_BYTES;
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > bytesMax) throw new Error(`it is longer than ${bytesMax} bytes`);
+      if (bytes >= stepEnd) {
+        stepEnd = bytes + STEP_BYTES;
+        timer.refresh();
+      }
+      yield chunk;
+    }
+  } catch (cause) {
+    throw new EnvironmentError("unreachable", `the download failed: ${explainFailure(cause).problem}`, {
+      cause,
+    });
+  } finally {
+    timer.clear();
+  }
+}
+
+/** The library tries again after this code. */
+function timeoutError(message: string): Error {
+  return new Error(message, { cause: Object.assign(new Error(message), { code: "ETIMEDOUT" }) });
+}

@@ -1,0 +1,142 @@
+/** Reads the settings that the AWS CLI would use, because the S3 library ignores some of them and ranks others differently. */
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { loadSharedConfigFiles } from "@smithy/core/config";
+import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { certificateIn } from "#wire/pki/key-pair.ts";
+
+export interface AwsSettings {
+  /** The config file and the credentials file, which need not exist. */
+  readonly files: readonly [config: string, credentials: string];
+  readonly profile: string;
+  readonly region: string | undefined;
+  /** Undefined for Amazon's own endpoints. */
+  readonly endpoint: string | undefined;
+  /** Whether the bucket's name goes into the path, and not into the host name. */
+  readonly isPathStyle: boolean;
+  /** The content of the CA bundle. */
+  readonly ca: Buffer | undefined;
+  /** Keys from the environment, which win over those of any profile. */
+  readonly keys: { accessKeyId: string; secretAccessKey: string; sessionToken?: string } | undefined;
+}
+
+type Section = Readonly<Record<string, string | undefined>>;
+
+/** A value, and its origin for an error message. */
+type Setting = readonly [value: string | undefined, source: string];
+
+/** @throws EnvironmentError that names the invalid setting or the unreadable file. */
+export async function readAwsSettings(env: Section): Promise<AwsSettings> {
+  const files = [
+    locateFile(env, "AWS_CONFIG_FILE", "config"),
+    locateFile(env, "AWS_SHARED_CREDENTIALS_FILE", "credentials"),
+  ] as const;
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({
+    configFilepath: files[0],
+    filepath: files[1],
+    ignoreCache: true,
+  });
+  const profile = env["AWS_PROFILE"] || env["AWS_DEFAULT_PROFILE"] || "default";
+  if (profile !== "default" && !(profile in configFile) && !(profile in credentialsFile))
+    throw invalid(
+      `the AWS profile ${JSON.stringify(profile)} is in neither ${files.join(" nor ")}`,
+      "check AWS_PROFILE and AWS_CONFIG_FILE",
+    );
+  const section: Section = { ...configFile[profile], ...credentialsFile[profile] };
+  const fromVariable = (name: string): Setting => [env[name], name];
+  const fromProfile = (name: string): Setting => [section[name], `${name} in the profile ${profile}`];
+
+  const services = section["services"];
+  const servicesSection = services === undefined ? {} : configFile[`services.${services}`];
+  if (servicesSection === undefined)
+    throw invalid(
+      `the profile ${profile} names [services ${services}], which is not in ${files[0]}`,
+      "add that section",
+    );
+  const [ignoresEndpoints] = findFirst(
+    fromVariable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"),
+    fromProfile("ignore_configured_endpoint_urls"),
+  );
+  const endpointSetting = findFirst(
+    fromVariable("AWS_ENDPOINT_URL_S3"),
+    fromVariable("AWS_ENDPOINT_URL"),
+    [servicesSection["s3.endpoint_url"], `endpoint_url in [services ${services}]`],
+    fromProfile("endpoint_url"),
+  );
+  const endpoint = ignoresEndpoints?.toLowerCase() === "true" ? undefined : checkEndpoint(endpointSetting);
+
+  const style = section["s3.addressing_style"] ?? "auto";
+  if (!["auto", "path", "virtual"].includes(style))
+    throw invalid(
+      `addressing_style in the profile ${profile} is ${JSON.stringify(style)}`,
+      "expected auto, path or virtual",
+    );
+  return {
+    files,
+    profile,
+    region: env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || section["region"],
+    endpoint,
+    // Other servers rarely have a DNS name for each bucket.
+    isPathStyle: style === "path" || (style === "auto" && endpoint !== undefined),
+    ca: readBundle(
+      findFirst(fromVariable("AWS_CA_BUNDLE"), fromProfile("ca_bundle"), fromVariable("REQUESTS_CA_BUNDLE")),
+    ),
+    keys: readKeys(env),
+  };
+}
+
+function findFirst(...settings: Setting[]): Setting {
+  return settings.find(([value]) => value) ?? [undefined, ""];
+}
+
+/** The library treats an unreadable file as empty, and would then send the backups to Amazon instead of the endpoint. */
+function locateFile(env: Section, variable: string, name: string): string {
+  const home = env["HOME"] || homedir();
+  const given = env[variable];
+  const file = given ? given.replace(/^~(?=\/)/, () => home) : join(home, ".aws", name);
+  try {
+    if (given || existsSync(file)) accessSync(file, constants.R_OK);
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT") throw unreadable(file, variable, error);
+  }
+  return file;
+}
+
+function checkEndpoint([url, source]: Setting): string | undefined {
+  if (url === undefined || (/^https?:\/\//i.test(url) && URL.canParse(url))) return url;
+  throw invalid(
+    `${source} is ${JSON.stringify(url)}, which is not an http or https URL`,
+    url.includes("://") ? "expected https://HOST or https://HOST:PORT" : `write https://${url}`,
+  );
+}
+
+function readBundle([file, source]: Setting): Buffer | undefined {
+  if (file === undefined) return undefined;
+  let bundle: Buffer;
+  try {
+    bundle = readFileSync(file);
+  } catch (error) {
+    throw unreadable(file, source, error);
+  }
+  certificateIn(`${file} (${source})`, bundle);
+  return bundle;
+}
+
+function readKeys(env: Section): AwsSettings["keys"] {
+  const accessKeyId = env["AWS_ACCESS_KEY_ID"];
+  const secretAccessKey = env["AWS_SECRET_ACCESS_KEY"];
+  const sessionToken = env["AWS_SESSION_TOKEN"];
+  if (!accessKeyId || !secretAccessKey) return undefined;
+  return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+}
+
+function invalid(problem: string, advice: string): EnvironmentError {
+  return new EnvironmentError("backup_failed", problem, { advice });
+}
+
+function unreadable(file: string, source: string, cause: unknown): EnvironmentError {
+  const problem = `cannot read ${file} (${source}): ${codeOf(cause) || messageOf(cause)}`;
+  const advice = "for the files that a systemd unit can read, see `quorate docs reference/s3`";
+  return new EnvironmentError("file_unreadable", problem, { advice, cause });
+}

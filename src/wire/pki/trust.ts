@@ -1,0 +1,27 @@
+/** Decides which CAs verify a server outside the cluster. docs/reference/outgoing-requests.md has the rules for users. */
+import type { SecureContextOptions } from "node:tls";
+import { nodeTls } from "#lib/node-tls.ts";
+
+let trustStore: string[] | undefined;
+
+/**
+ * Returns the system's CAs, which `SSL_CERT_FILE` and `SSL_CERT_DIR` select, or Node's own list if the system has no CAs.
+ * Loading them is slow.
+ */
+export function systemAuthorities(): string[] {
+  trustStore ??= nodeTls().getCACertificates("system");
+  if (trustStore.length === 0) trustStore = nodeTls().getCACertificates("default");
+  return trustStore;
+}
+
+/**
+ * Without a CA file, trusts the system's CAs and `NODE_EXTRA_CA_CERTS`. Node's own default ignores the system's.
+ * @param ca The content of a CA file that the user has named. It replaces all other CAs.
+ */
+export function chooseTrust(ca?: Buffer): Pick<SecureContextOptions, "ca" | "allowPartialTrustChain"> {
+  // Like Go and curl, we trust every certificate in the file, even if it is not a root.
+  if (ca !== undefined) return { ca, allowPartialTrustChain: true };
+  // In a clone, the public API may run under Node 18 or 20. They cannot list CAs, and use their default ones.
+  if (!Object.hasOwn(nodeTls(), "getCACertificates")) return {};
+  return { ca: [...systemAuthorities(), ...nodeTls().getCACertificates("extra")] };
+}
