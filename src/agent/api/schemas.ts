@@ -249,7 +249,7 @@ const ACTIVITY = defineObject<Activity>({
 
 const MACHINE_FAULT = defineObject<MachineFault>({
   ...PROBLEM_FIELDS,
-  kind: v.picklist(["report", "healing", "backup", "port"]),
+  kind: v.picklist(["report", "healing", "backup", "space", "port"]),
   code: v.optional(ERROR_CODE),
 });
 
@@ -278,6 +278,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
   takesBackups: v.boolean(),
   backup: v.optional(BACKUP_STATUS),
+  managesSpace: v.optional(v.boolean()),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
   freeBytes: COUNT,

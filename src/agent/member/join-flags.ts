@@ -91,6 +91,12 @@ export const JOIN_FLAGS = {
     ),
   },
   Backups: BACKUP_FLAGS,
+  Space: {
+    "manage-space": boolean(
+      "defragment the member, and disarm the NOSPACE alarm once there is room; only with a join URL",
+      true,
+    ),
+  },
   "Member API": ACCESS_FLAGS,
   "Discovery service": DISCOVERY_TLS_FLAGS,
   Logging: { "log-format": LOG_FORMAT_FLAG },

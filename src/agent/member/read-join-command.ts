@@ -68,6 +68,8 @@ export function readJoinCommand(
       isProxy: config.proxy !== "off",
       replaceAfterMs: values.replaceAfter,
       takesBackups: values.backupTo !== "",
+      managesSpace: values.manageSpace,
+      retention: config.v3.autoCompaction,
     },
     allowsLessProtection: values.allowLessProtection,
     agentPort: hasPort ? values.agentPort : undefined,

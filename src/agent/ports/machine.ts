@@ -1,5 +1,6 @@
 /** Everything outside the agent's own logic. agent.ts connects it to a real machine, and the simulator to a simulated one. */
 
+import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { Contact } from "../rules/contact.ts";
@@ -35,6 +36,9 @@ export interface JoinPolicy {
   readonly isProxy: boolean;
   readonly replaceAfterMs: number;
   readonly takesBackups: boolean;
+  readonly managesSpace: boolean;
+  /** The member's `--auto-compaction-retention`. Undefined if it keeps all of its history. */
+  readonly retention: AutoCompaction | undefined;
 }
 
 export interface Clock {

@@ -9,8 +9,5 @@ export function alarmAdvice(errors: readonly string[]): string | undefined {
       "`etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`"
     );
   if (!has("NOSPACE")) return undefined;
-  return (
-    "the alarm NOSPACE blocks all writes, and therefore this machine; run `etcdctl compact REVISION`, " +
-    "`etcdctl defrag` at each running member, and then `etcdctl alarm disarm`"
-  );
+  return "the alarm NOSPACE blocks all writes, and therefore this machine; if this lasts, `quorate status` says how to make room";
 }

@@ -37,7 +37,8 @@ export type LeaveDecision =
 export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveDecision {
   const member = "id" in goal ? seen.members.find(({ id }) => id === goal.id) : surplusOf(goal.size, seen);
   if (member === undefined) return { type: "done" };
-  if (seen.alarm !== undefined) return { type: "refuse", reason: seen.alarm };
+  // The agents may be about to disarm it.
+  if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   if (member.isLearner) return { type: "remove", member };
   const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : undefined;
   if (hold !== undefined) return hold;

@@ -46,6 +46,8 @@ export interface MachineStatus extends Contact {
   readonly takesBackups: boolean;
   /** Undefined unless backups are expected of this machine. `isBackupOverdue` judges it. */
   readonly backup?: BackupStatus | undefined;
+  /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */
+  readonly managesSpace?: boolean | undefined;
   /** The current secret, and then the previous one while it is being replaced. */
   readonly secrets?: readonly SecretStatus[] | undefined;
 
@@ -66,7 +68,7 @@ export interface Activity {
 
 /** Something that does not work although the member may run. */
 export interface MachineFault extends Problem {
-  readonly kind: "report" | "healing" | "backup" | "port";
+  readonly kind: "report" | "healing" | "backup" | "space" | "port";
   readonly code?: ErrorCode | undefined;
 }
 

@@ -140,7 +140,7 @@ export class LocalMachine implements AgentContext {
     this.introducedUrls = undefined;
     this.#member = process && { role: "starting" };
     this.#stored &&= { ...this.#stored, contents: undefined };
-    for (const kind of ["report", "healing", "backup"] as const) this.#faults.delete(kind);
+    for (const kind of ["report", "healing", "backup", "space"] as const) this.#faults.delete(kind);
   }
 
   markBackupDamaged(name: string): void {
@@ -245,6 +245,7 @@ export class LocalMachine implements AgentContext {
       aborted,
       driving: this.driving,
       takesBackups: policy.takesBackups,
+      managesSpace: policy.managesSpace,
       secrets: [this.token, this.token.previous].flatMap((each) =>
         each ? describeSecret(each.name, each.report) : [],
       ),

@@ -9,6 +9,7 @@ import { readCluster } from "../member/read-cluster.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
 import type { AgentContext, Upkeep } from "../state/agent-context.ts";
 import { checkHealing } from "./check-healing.ts";
+import { openMaintenance } from "./open-maintenance.ts";
 import { runUpkeep, type UpkeepPorts } from "./run-upkeep.ts";
 
 type KeepBackingUp = (
@@ -28,6 +29,7 @@ export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBacking
       updatePeerUrls: (location, own) => updatePeerUrls(settings, context, location, own, signal),
       checkHealing: (location) => checkHealing(settings, context.askAgent, location, signal),
       backUp: (identity, results) => keepBackingUp(settings, context, identity, results, signal),
+      openMaintenance: (identity) => openMaintenance(settings, identity, signal),
       random: Math.random,
     };
     return runUpkeep(context, ports, signal);

@@ -1,5 +1,5 @@
 /**
- * The work beside a running member: its promotion, and the cluster's reports and backups. All time and I/O come from
+ * The work beside a running member: its promotion, its space, and the cluster's reports and backups. All time and I/O come from
  * the context and the ports, so the simulator runs this code as it is.
  */
 import type { ClusterView } from "#client/signed/next-report.ts";
@@ -12,6 +12,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { BackupResults } from "../backup/backup-results.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
+import type { Maintenance } from "../ports/maintenance.ts";
 import type { ClusterLocation } from "../ports/network.ts";
 import { hasMoved } from "../rules/decide-restart.ts";
 import { hasLeader } from "../rules/machine-status.ts";
@@ -21,6 +22,7 @@ import { waitLog } from "../support/wait-log.ts";
 import { HealthWatch } from "./health-watch.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
+import { SpaceKeeper } from "./space-keeper.ts";
 import { watchHealing } from "./watch-healing.ts";
 
 /** A member normally starts within this time, during which it is polled quickly and nothing is logged. */
@@ -41,6 +43,7 @@ export interface UpkeepPorts {
   /** Makes one attempt. @throws the error that would stop a newcomer. */
   checkHealing(location: ClusterLocation): Promise<void>;
   backUp(identity: MemberIdentity, results: BackupResults): Promise<void>;
+  openMaintenance(identity: MemberIdentity): Maintenance;
   /** From 0 up to 1. */
   random(): number;
 }
@@ -104,6 +107,7 @@ class UpkeepRun {
         this.#updatePeerUrls(started),
         this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
         this.#retry("promote this member", () => this.#promote(started)),
+        this.#retry("keep room in the database", () => this.#keepSpace(started)),
         this.#retry("take backups", () => ports.backUp(identity, this.#backups)),
       ]);
     });
@@ -206,6 +210,19 @@ class UpkeepRun {
     });
   }
 
+  #keepSpace({ identity, location }: ListedMember): Promise<never> {
+    const { machine, askAgent } = this.#context;
+    const ports = this.#ports;
+    const spacePorts = {
+      memberId: identity.memberId,
+      maintenance: ports.openMaintenance(identity),
+      readCluster: () => ports.readCluster(identity),
+      openCluster: () => machine.openMembers(askAgent, this.#signal).openCluster(location),
+      random: () => ports.random(),
+    };
+    return new SpaceKeeper(this.#context, spacePorts, this.#signal).run();
+  }
+
   #watchHealing(location: ClusterLocation): Promise<void> {
     const { machine, setFault } = this.#context;
     return watchHealing(
@@ -258,6 +275,8 @@ class UpkeepRun {
       date,
     });
     const readCluster = async (): Promise<ClusterView> => {
+      // A member that is being defragmented answers no reads, which must not count as a failed report.
+      while (this.#context.isDefragmenting) await this.#clock.sleep(START.pollMs);
       this.#signal.throwIfAborted();
       let view: ClusterView | undefined;
       try {

@@ -33,6 +33,10 @@ const LOGIN_BACKOFF_MS = 2000;
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** Makes a member without a leader reject calls and end streams, instead of letting them wait. */
 const REQUIRE_LEADER = { hasleader: "true" };
+/** etcd sends the responses of these methods without a header. For an alarm, only etcd 3.4 does. */
+const HEADERLESS: ReadonlySet<string> = new Set(
+  [Maintenance.MoveLeader, Maintenance.Defragment, Maintenance.Alarm].map(({ path }) => path),
+);
 
 /** Another member has answered than the one that the connection was made for. */
 export class WrongMemberError extends EtcdError {
@@ -101,8 +105,7 @@ export class MemberConnection {
         const timeoutMs = deadline - performance.now();
         const options = { timeoutMs, metadata, signal: this.#calls.signal };
         const response = await this.#grpc.call(method, request, options);
-        // etcd sends this one response without a header.
-        return method.path === Maintenance.MoveLeader.path ? response : this.#checked(response);
+        return HEADERLESS.has(method.path) ? response : this.#checked(response);
       } catch (error) {
         const failure = this.explain(error, method.isRepeatable);
         if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;

@@ -112,6 +112,7 @@ export const STATUS: MachineStatus = {
   },
   takesBackups: true,
   backup: { lastAt: 1000, dueAt: 2000, intervalMs: 1000 },
+  managesSpace: true,
   secrets: [{ id: "e3", succeeds: "01d", hasBackup: true }],
   version: "0.4.0",
   freeBytes: 1e9,

@@ -97,9 +97,9 @@ test.for([
   expect(decide({ size: 3 }, members).trim()).toBe(step);
 });
 
-test("an alarm refuses a removal, but not the repetition of a finished one", () => {
+test("an alarm delays a removal, but not the repetition of a finished one", () => {
   const seen = { ...rosterOf("a b* c"), alarm: "NOSPACE" };
-  expect(decideLeave({ id: 1n }, seen, true)).toEqual({ type: "refuse", reason: "NOSPACE" });
+  expect(decideLeave({ id: 1n }, seen, true)).toEqual({ type: "wait", reason: "NOSPACE" });
   expect(decideLeave({ id: 9n }, seen, true)).toEqual({ type: "done" });
 });
 

@@ -479,7 +479,9 @@ describe("the token's part in a cluster's status", () => {
     const health = { time: NOW, by: "a1", hasQuorum: false, members: [], alarms };
     const verdict = judge(THREE, { report: { ...REPORT, health } });
     expect(listCodes(verdict)).toEqual(["alarm", "alarm"]);
-    expect(JSON.stringify(verdict.findings)).toMatch(/m2 .*NOSPACE.*defrag.*member a9 .*CORRUPT.*hashkv/);
+    expect(JSON.stringify(verdict.findings)).toMatch(
+      /m2 .*NOSPACE.*quorate status.*member a9 .*CORRUPT.*hashkv/,
+    );
     expect(judge(THREE, { report: { ...RECOVERED, health } }).findings).toEqual([]);
     // The machines' own word is newer, and needs no service.
     expect(listCodes(judge([...TWO, answer(3, { alarms })], {}))).toEqual(["alarm", "alarm"]);

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { Replacement } from "#agent/membership/replacement.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
+import { untilAborted } from "#agent/support/until-aborted.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { reportMemory } from "#agent/token/report-memory.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
@@ -16,7 +17,8 @@ afterEach(() => void vi.useRealTimers());
 
 const members = [1, 2, 3].map((n) => member(n));
 const pass = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1000);
-const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+const sleep = (ms: number, signal: AbortSignal) =>
+  untilAborted(new Promise<void>((resolve) => setTimeout(resolve, ms)), signal);
 const readAs = (clusterId: string) => () => Promise.resolve({ clusterId, members, isLeader: true });
 
 /** Runs the upkeep of the leader a1. Each agent's port is its member's ID. */
@@ -28,8 +30,13 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
     machine: {
       contact: { ...member(1), agentPort: 0xa1 },
       logger: silentLogger,
+      policy: {},
       disk: { readIdentity: () => ({ clusterId, memberId: "a1" }) },
-      clock: () => ({ now: Date.now, date: Date.now, sleep }),
+      clock: (signal: AbortSignal) => ({
+        now: Date.now,
+        date: Date.now,
+        sleep: (ms: number) => sleep(ms, signal),
+      }),
       openMembers: () => ({
         views: () => Promise.resolve([{ clusterId: BigInt(`0x${clusterId}`) }]),
         openCluster: () => cluster,
@@ -49,6 +56,13 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
     updatePeerUrls: done,
     checkHealing: done,
     backUp: done,
+    openMaintenance: () => ({
+      compact: done,
+      defragment: done,
+      moveLeader: done,
+      disarm: done,
+      removeLearner: done,
+    }),
     random: () => 0.5,
   };
   const stop = new AbortController();
@@ -89,7 +103,11 @@ test("lasting failures become faults with their codes, until they are over", asy
   service.failure = undefined;
   ports.checkHealing = () => Promise.resolve();
   await pass(60);
-  expect([...faults.values()]).toEqual([undefined, undefined]);
+  expect(Object.fromEntries(faults)).toStrictEqual({
+    report: undefined,
+    healing: undefined,
+    space: undefined,
+  });
 });
 
 test.for([new TypeError("planted"), new RefusedError("join_denied", "planted")])(

@@ -78,7 +78,7 @@ test("a node's failed backup shows in the report without its path, and a full da
   const node = await startMember(lab, asNode(etcd, joinUrl), {
     name: "a",
     flags: [],
-    env: { QUORATE_BACKUP_TO: to, QUORATE_BACKUP_INTERVAL: "2s" },
+    env: { QUORATE_BACKUP_TO: to, QUORATE_BACKUP_INTERVAL: "2s", QUORATE_MANAGE_SPACE: "false" },
   });
   await node.program.says(/the backup failed.*ENOTDIR/);
   const report = () => reported(joinUrl, "a");

@@ -26,10 +26,11 @@ test.concurrent("a dead member and an alarm show in the token, and dig no longer
   const service = await Quorate.start(lab);
   const joinUrl = await service.newSignedToken(3);
   const flags = ["--quota-backend-bytes=100000"];
+  const env = { QUORATE_MANAGE_SPACE: "false" };
   const [a, b, c] = await Promise.all([
-    startMember(lab, underJoin(etcd, joinUrl), { name: "a", flags }),
-    startMember(lab, asNode(etcd, joinUrl), { name: "b", flags }),
-    startMember(lab, underJoin(etcd, joinUrl), { name: "c", flags }),
+    startMember(lab, underJoin(etcd, joinUrl), { name: "a", flags, env }),
+    startMember(lab, asNode(etcd, joinUrl), { name: "b", flags, env }),
+    startMember(lab, underJoin(etcd, joinUrl), { name: "c", flags, env }),
   ]);
   const { members, domain } = await statusOnce(
     joinUrl,

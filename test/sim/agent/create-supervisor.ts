@@ -9,8 +9,10 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
+import { RETENTION_MS } from "./checkers/space-is-kept-safely.ts";
 import { createProgram } from "./etcd/create-program.ts";
 import { changeMember, listVoters, toMember } from "./etcd/log.ts";
+import { openMaintenance } from "./etcd/open-maintenance.ts";
 import type { Host } from "./host.ts";
 import type { Process } from "./process.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
@@ -26,6 +28,8 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
       ...host.flags,
       isProxy: false,
       replaceAfterMs: settings.replaceAfterMs,
+      managesSpace: settings.quotaBytes !== undefined,
+      retention: { mode: "periodic", periodMs: RETENTION_MS },
       takesBackups: host.backups !== undefined,
     },
     protection: host.protection,
@@ -60,7 +64,8 @@ function createUpkeepPorts(
     readCluster() {
       if (host.has("noReporter"))
         return Promise.reject(new EnvironmentError("unavailable", "no reporter runs"));
-      const leader = member?.isActive && member.isReady ? member.leader : undefined;
+      const leader =
+        member?.isActive && member.isReady && !member.isDefragmenting ? member.leader : undefined;
       if (!leader?.confirm()) return Promise.reject(new EnvironmentError("cluster_unavailable", "no leader"));
       const { cluster, last } = leader.data;
       if (!listVoters(last).some(({ id }) => id === member?.id))
@@ -90,6 +95,7 @@ function createUpkeepPorts(
     },
     checkHealing: () => Promise.resolve(),
     backUp: (_, results) => keepBackingUp(host, process, context, results, signal),
+    openMaintenance: () => openMaintenance(host, process, signal),
     random: () => world.random.below(1000) / 1000,
   };
 }

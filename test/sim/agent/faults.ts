@@ -58,6 +58,10 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   unreadable: suffer("unreadable"),
   crashLoop: suffer("crashLoop"),
   diskFull: suffer("diskFull"),
+  burst({ world, host }) {
+    if (host.member !== undefined)
+      host.member.data.cluster.burstBytes += world.random.between(20_000, 120_000);
+  },
   backupsHidden: suffer("backupsHidden"),
   lightDamage: reboot((host) => host.damage("light")),
   deepDamage: reboot((host) => host.damage("deep")),

@@ -30,6 +30,8 @@ export interface Settings {
   readonly timeoutMs: number;
   readonly backups: "none" | "shared" | "local";
   readonly backupIntervalMs: number;
+  /** With a quota, the agents manage the space. A member writes 2,000 bytes a second, and never compacts by itself. */
+  readonly quotaBytes?: number | undefined;
   readonly rejoin: boolean;
   readonly isSpare: boolean;
   /** Whether the agents' ports differ. */

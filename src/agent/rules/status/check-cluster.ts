@@ -10,14 +10,13 @@ import { sharesUrl } from "../decide-join.ts";
 import { dropRepeats, listOpenAttempts } from "../known-clusters.ts";
 import { hasLeader } from "../machine-status.ts";
 import { describeSilence, type SilentMember } from "../silent-members.ts";
+import { adviseFull } from "../space/space-advice.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate, type TokenHints } from "./cluster-view.ts";
 import { BOTH_JOIN_URLS, createFinding, SEE_LOG, type StatusFinding } from "./status-finding.ts";
 
 const CERTIFICATE_ADVICE =
   "renew any peer certificate that has expired; if the members have their own CA, give this command --peer-cacert, --peer-cert and --peer-key, or run it as root on a member with --data-dir";
 const OTHER_SECRET_ADVICE = `check the join URL here and on the machines; while the secret is being replaced, run this command with ${BOTH_JOIN_URLS}`;
-const NOSPACE_ADVICE =
-  "run `etcdctl compact REVISION`, `etcdctl defrag --cluster`, and then `etcdctl alarm disarm`";
 const CORRUPT_ADVICE =
   "find the member that differs with `etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`";
 
@@ -174,7 +173,7 @@ function checkSize(view: ClusterView): StatusFinding | undefined {
 }
 
 function checkAlarms(
-  { machines, clusterId, members }: ClusterView,
+  { machines, clusterId, members, serving }: ClusterView,
   { report }: TokenHints,
 ): readonly StatusFinding[] {
   const witness = machines.find(({ data, alarms }) => data?.clusterId === clusterId && alarms !== undefined);
@@ -183,7 +182,7 @@ function checkAlarms(
   return (witness?.alarms ?? reported ?? []).map(({ member, type }) => {
     const name = members.find(({ id }) => id === member)?.name || `member ${member}`;
     const problem = `${name} has raised the ${type} alarm, which blocks writes`;
-    return createFinding("alarm", problem, type === "NOSPACE" ? NOSPACE_ADVICE : CORRUPT_ADVICE);
+    return createFinding("alarm", problem, type === "NOSPACE" ? adviseFull(serving) : CORRUPT_ADVICE);
   });
 }
 

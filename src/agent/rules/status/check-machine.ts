@@ -9,6 +9,8 @@ import type { AnsweringMachine } from "../machine-survey.ts";
 import { formatTime } from "../recovery-request.ts";
 import { findShortage } from "../required-space.ts";
 import { listData } from "../silent-members.ts";
+import { formatQuotaShare, getQuotaShare, QUOTA_SHARES } from "../space/quota-share.ts";
+import { adviseNearQuota } from "../space/space-advice.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate } from "./cluster-view.ts";
 import { createFinding, SEE_LOG, type StatusCode, type StatusFinding } from "./status-finding.ts";
 
@@ -21,6 +23,7 @@ const FAULTS: Readonly<Record<MachineFault["kind"], { readonly code: StatusCode;
   report: { code: "cannot-report", text: "cannot report to the discovery service" },
   healing: { code: "cannot-heal", text: "has settings with which a new machine could not replace a member" },
   backup: { code: "backup-failed", text: "cannot back up the cluster" },
+  space: { code: "cannot-make-room", text: "cannot make room in its database" },
   port: { code: "port-closed", text: "cannot open its agent's port" },
 };
 
@@ -32,6 +35,7 @@ export function checkMachine(machine: AnsweringMachine, view: ClusterView): read
     ...machine.faults.map(({ kind, problem, advice = SEE_LOG }) =>
       createFinding(FAULTS[kind].code, `${machine.name} ${FAULTS[kind].text}: ${problem}`, advice),
     ),
+    checkQuota(machine),
     checkClock(machine),
     checkDisk(machine),
   ];
@@ -97,6 +101,7 @@ function checkData(machine: AnsweringMachine, view: ClusterView): StatusFinding 
 function checkMember(machine: AnsweringMachine, view: ClusterView): StatusFinding | undefined {
   const { name, member, activity } = machine;
   if (findMembership(machine, view) === undefined || hasLeader(member)) return undefined;
+  if (member?.role === "unknown" && machine.isDefragmenting) return undefined;
   if (member?.role === "unknown") {
     const { problem = "it does not answer", advice = SEE_LOG } = member.fault ?? {};
     return createFinding("health-unknown", `the agent of ${name} cannot ask its member: ${problem}`, advice);
@@ -130,6 +135,18 @@ function checkLostWrites(machine: AnsweringMachine, { machines }: ClusterView): 
       `${command} returns to that data, and gives up the writes since the recovery; otherwise, ${otherwise}`,
     );
   });
+}
+
+/** Once the alarm is raised, its own finding says what to do. */
+function checkQuota(machine: AnsweringMachine): StatusFinding | undefined {
+  const { name, member, alarms = [] } = machine;
+  if (member === undefined || getQuotaShare(member) < QUOTA_SHARES.warn) return undefined;
+  if (alarms.some(({ type }) => type === "NOSPACE")) return undefined;
+  return createFinding(
+    "near-quota",
+    `the database of ${name} uses ${formatQuotaShare(member)}, and at 100% the cluster rejects writes`,
+    adviseNearQuota(machine),
+  );
 }
 
 function checkClock({ name, clockAheadMs }: AnsweringMachine): StatusFinding | undefined {

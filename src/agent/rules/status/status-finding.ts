@@ -36,6 +36,8 @@ const SEVERITIES = {
   left: "warning",
   "other-cluster": "warning",
   "wrong-clock": "warning",
+  "near-quota": "warning",
+  "cannot-make-room": "warning",
   "low-disk": "warning",
   "service-down": "warning",
 } as const;

@@ -22,7 +22,7 @@ export interface StatusRow {
   readonly waitingFor?: string | undefined;
 }
 
-type MemberHealth = "healthy" | "split" | "no-leader" | "starting" | "unknown";
+type MemberHealth = "healthy" | "defragmenting" | "split" | "no-leader" | "starting" | "unknown";
 type MachineHealth = "waiting" | "frozen" | "failed" | "damaged" | "removed" | "left";
 
 /** One row for each machine that has answered and for each member that has not, sorted by name. */
@@ -64,12 +64,13 @@ function getRole(machine: AnsweringMachine, view: ClusterView): StatusRow["role"
 }
 
 function getHealth(
-  { activity, data, member }: AnsweringMachine,
+  { activity, data, member, isDefragmenting }: AnsweringMachine,
   { clusterId }: ClusterView,
 ): StatusRow["health"] {
   if (activity.type === "frozen" || activity.type === "failed") return activity.type;
   if (data !== undefined && data.state !== "intact") return data.state;
   if (member === undefined) return activity.type === "waiting" ? "waiting" : "starting";
+  if (isDefragmenting && member.role !== "no-leader") return "defragmenting";
   if (member.role === "no-leader" || member.role === "unknown") return member.role;
   if (!hasLeader(member) || data === undefined) return "starting";
   return data.clusterId === clusterId ? "healthy" : "split";

@@ -23,6 +23,7 @@ const GUESSES: readonly FindingCode[] = ["majority_gone", "cannot_heal"];
 const EQUIVALENTS: Partial<Record<StatusCode, readonly FindingCode[]>> = {
   "not-formed": ["token_incomplete", "founding_ended"],
   alarm: ["alarm_nospace", "alarm_corrupt"],
+  "near-quota": ["quota_near"],
   vacancy: ["token_vacancy"],
   silent: ["peer_refused", "peer_silent"],
   "no-leader": ["member_cut_off"],

@@ -48,6 +48,7 @@ export function findIllness(world: World): string | undefined {
   const [leader] = leaders;
   if (leader === undefined || leaders.length > 1) return `${leaders.length} clusters serve`;
   const { cluster, last } = leader.data;
+  if (cluster.isFull) return "the database is full";
   // An addition that arrives after its lock has expired leaves a learner that never starts. The next newcomer removes it.
   const started = last.members.filter(({ name }) => name !== "");
   if (started.length < size) return `the cluster has ${started.length} of ${size} members`;

@@ -2,6 +2,7 @@
 import type { ShrinkingCluster } from "#agent/membership/departure.ts";
 import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
 import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
+import { alarmAdvice } from "#agent/rules/alarm-advice.ts";
 import type { Roster } from "#agent/rules/decide-leave.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/survey.ts";
@@ -55,7 +56,8 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         const counted = parseId(found.id) === id ? toPeerTraffic(found.status) : undefined;
         if (counted !== undefined && (!counted.isLeader || found === leader)) traffic.set(id, counted);
       }
-      return { members, record: last.record, answering, listening, traffic, hasLearners: true };
+      const alarm = describeAlarm(leader);
+      return { members, record: last.record, alarm, answering, listening, traffic, hasLearners: true };
     });
   }
 
@@ -70,6 +72,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       return {
         members: members.map(toMember),
         record,
+        alarm: describeAlarm(leader),
         leaderId: parseId(leader.id),
         healthy: new Set(healthy.map(({ id }) => parseId(id))),
         receivedBytes: toPeerTraffic(leader.status)?.receivedBytes,
@@ -80,6 +83,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   tryLock(): Promise<JoinLock | undefined> {
     const process = this.#process;
     return this.#call(({ data: { cluster } }) => {
+      if (cluster.isFull) fail("database space exceeded");
       if (cluster.lock !== undefined) {
         process.world.states.add("lock contended");
         return undefined;
@@ -98,7 +102,10 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       renew(process.world.time.now);
       return {
         write: (record) =>
-          this.#propose(() => (cluster.lock === lock ? { record } : fail("the lock has expired"))),
+          this.#propose(() => {
+            if (cluster.isFull) fail("database space exceeded");
+            return cluster.lock === lock ? { record } : fail("the lock has expired");
+          }),
         release: async () => {
           this.#lock = undefined;
           await process.sleep(1);
@@ -231,6 +238,10 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       place.pausedUntilMs = world.time.now + world.random.between(1000, 2 * LOCK_TTL_MS);
     return process.sleep(world.random.between(1, 30), this.#signal);
   }
+}
+
+function describeAlarm({ data }: EtcdMember): string | undefined {
+  return alarmAdvice(data.cluster.alarms.map(({ type }) => `alarm:${type}`));
 }
 
 function fail(problem: string): never {

@@ -26,6 +26,9 @@ export class Cluster {
   lock: { readonly holder: Process } | undefined;
   backupTurn: Process | undefined;
   alarms: readonly ReportedAlarm[] = [];
+  disarmedAtMs = Number.NEGATIVE_INFINITY;
+  /** The next write is larger by this much. */
+  burstBytes = 0;
 
   constructor({ id, members }: FoundedCluster, source = NO_ENTRY, revision = 1) {
     this.id = formatId(id);
@@ -35,11 +38,17 @@ export class Cluster {
       term: 1,
       index: members.length,
       revision,
+      compactedBytes: source.writtenBytes,
+      compactRevision: revision,
       members: members.map(toReported),
       removedIds: [],
       record: undefined,
     };
     this.committed = this.first;
+  }
+
+  get isFull(): boolean {
+    return this.alarms.some(({ type }) => type === "NOSPACE");
   }
 
   get hasServed(): boolean {
@@ -57,6 +66,8 @@ export interface Data {
   /** The last entry that has reached the database file. */
   flushed: Entry;
   writtenAtMs: number;
+  /** The database's file, which only a defragmentation shrinks. */
+  dbBytes: number;
   /** Only an inspection or a start finds `deep` damage. Without its `log`, data does not even name its member. */
   damage: "light" | "deep" | "log" | undefined;
   isCopy: boolean;
@@ -71,6 +82,7 @@ export function createData(cluster: Cluster, memberId: string, last: Entry, nowM
     applied: last,
     flushed: last,
     writtenAtMs: nowMs,
+    dbBytes: 0,
     damage: undefined,
     isCopy: false,
   };

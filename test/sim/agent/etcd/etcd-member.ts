@@ -14,6 +14,9 @@ import { changeMember, type Entry, listVoters } from "./log.ts";
 const ELECTION_TIMEOUT_MS = 1500;
 /** Two surveys can miss a shorter loss of the quorum. */
 const NOTICEABLE_MS = 6000;
+/** Every write overwrites a key, so only the history grows. */
+const LIVE_BYTES = 20_480;
+const WRITE_BYTES = 1000;
 
 export class EtcdMember implements MemberProcess {
   readonly host: Host;
@@ -23,6 +26,7 @@ export class EtcdMember implements MemberProcess {
   /** Whether it has published itself through a quorum since its start. */
   isReady = false;
   hasForeignKeys = false;
+  isDefragmenting = false;
   /** The end of its start, if a freeze has arrived during it. That attempt may be over before the agent can obey. */
   killDueAtMs: number | undefined;
   readonly #agent: Process;
@@ -51,6 +55,11 @@ export class EtcdMember implements MemberProcess {
     return this.leader === this && this.isActive;
   }
 
+  get dbInUseBytes(): number {
+    const { writtenBytes, compactedBytes } = this.data.applied;
+    return LIVE_BYTES + writtenBytes - compactedBytes;
+  }
+
   get status(): MemberStatus {
     const { cluster, applied } = this.data;
     const list = { clusterId: cluster.id, members: applied.members };
@@ -66,7 +75,11 @@ export class EtcdMember implements MemberProcess {
       role: this.isLeader ? "leader" : otherRole,
       cluster: list,
       version: "3.5.16",
-      dbBytes: 20_480 + applied.index,
+      dbBytes: this.data.dbBytes,
+      // Without writes, etcd does not count the pages that a compaction has freed.
+      dbInUseBytes: cluster.isFull ? this.data.dbBytes : this.dbInUseBytes,
+      quotaBytes: this.host.world.settings.quotaBytes,
+      compactRevision: applied.compactRevision,
       revision: applied.revision,
       appliedIndex: applied.index,
       traffic: { receivedBytes: { ...this.#received }, sendFailures: {} },
@@ -105,9 +118,33 @@ export class EtcdMember implements MemberProcess {
     if (random.chance(500)) data.flushed = data.applied;
     if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
     if (this.leader === undefined && random.chance(600)) this.campaign();
+    this.#growDatabase();
     if (!this.isLeader) return;
-    this.#append({ write: ++host.world.writes, revision: data.last.revision + 1 });
+    if (!data.cluster.isFull) this.#write();
     this.#replicate();
+  }
+
+  #write(): void {
+    const { cluster, last } = this.data;
+    const { world } = this.host;
+    this.#append({
+      write: ++world.writes,
+      revision: last.revision + 1,
+      writtenAtMs: world.time.now,
+      writtenBytes: last.writtenBytes + WRITE_BYTES + cluster.burstBytes,
+    });
+    cluster.burstBytes = 0;
+  }
+
+  #growDatabase(): void {
+    const { data } = this;
+    const { settings, states } = this.host.world;
+    data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes);
+    const isOverQuota = data.dbBytes >= (settings.quotaBytes ?? Number.POSITIVE_INFINITY);
+    if (!isOverQuota || data.cluster.isFull || this.leader === undefined) return;
+    data.cluster.alarms = [...data.cluster.alarms, { member: this.id, type: "NOSPACE" }];
+    this.host.note("raises the NOSPACE alarm");
+    states.add("database full");
   }
 
   /** Whether this member can answer a linearizable read as the leader. */

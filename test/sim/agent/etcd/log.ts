@@ -12,6 +12,12 @@ export interface Entry {
   readonly revision: number;
   /** The number of the last client's write, which is unique in a run. */
   readonly write: number;
+  /** When that write was appended. */
+  readonly writtenAtMs: number;
+  /** The size of all writes so far, and of those that a compaction has discarded. */
+  readonly writtenBytes: number;
+  readonly compactedBytes: number;
+  readonly compactRevision: number;
   readonly members: readonly ReportedMember[];
   readonly removedIds: readonly string[];
   readonly leftIds: readonly string[];
@@ -25,6 +31,10 @@ export const NO_ENTRY: Entry = {
   index: 0,
   revision: 1,
   write: 0,
+  writtenAtMs: 0,
+  writtenBytes: 0,
+  compactedBytes: 0,
+  compactRevision: 0,
   members: [],
   removedIds: [],
   leftIds: [],

@@ -1,0 +1,92 @@
+/** Decides whether a member needs a defragmentation, and whether it may have one now (docs/internals/space.md). Pure. */
+import type { Problem } from "#lib/errors.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import { labelOf } from "../decide-join.ts";
+import { hasLeader, type MachineStatus, type MemberStatus } from "../machine-status.ts";
+import type { OtherMember } from "./other-member.ts";
+import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
+
+/** Far from the quota, a defragmentation must halve the file and free this much. */
+const GAIN_BYTES_MIN = 100_000_000;
+/** Near the quota, it must free this share of the quota. With a small quota, that replaces GAIN_BYTES_MIN. */
+const GAIN_SHARE_MIN = 0.1;
+/** Each compaction can halve a database that then grows back, so far from the quota once a day is enough. */
+const ROUTINE_PAUSE_MS = 86_400_000;
+/** The least time between two defragmentations. Unless the database is full, it is also this many times the last one. */
+const PAUSE = { minMs: 5000, factor: 10 };
+/** The room for the member's next log segment. etcd may crash if its disk fills up during a defragmentation. */
+const RESERVE_BYTES = 64_000_000;
+/** A member that is further behind is still catching up. */
+const LAG_ENTRIES_MAX = 1000;
+
+export interface PastDefragmentation {
+  readonly agoMs: number;
+  readonly tookMs: number;
+  /** The member's at the start. Undefined after a failure. */
+  readonly compactRevision: number | undefined;
+}
+
+/** @param isFull Whether the NOSPACE alarm is raised. */
+export function needsDefragmentation(
+  member: MemberStatus,
+  isFull: boolean,
+  last: PastDefragmentation | undefined,
+): boolean {
+  const { dbBytes = 0, dbInUseBytes = dbBytes, quotaBytes = Number.POSITIVE_INFINITY } = member;
+  const { agoMs = Number.POSITIVE_INFINITY, tookMs = 0 } = last ?? {};
+  if (agoMs < PAUSE.minMs) return false;
+  const share = getQuotaShare(member);
+  if (isFull && share >= QUOTA_SHARES.full) {
+    // Without writes, etcd does not count the pages that a compaction has freed, so only a try shows the gain.
+    const isUntried = last === undefined || last.compactRevision !== member.compactRevision;
+    return isUntried || dbInUseBytes < QUOTA_SHARES.full * quotaBytes;
+  }
+  if (agoMs < PAUSE.factor * tookMs) return false;
+  const gainBytes = dbBytes - dbInUseBytes;
+  if (share >= QUOTA_SHARES.warn) return gainBytes >= GAIN_SHARE_MIN * quotaBytes;
+  // The clients of a single member have nowhere else to go.
+  if (member.cluster?.members.length === 1 || agoMs < ROUTINE_PAUSE_MS) return false;
+  return gainBytes >= Math.max(dbBytes / 2, Math.min(GAIN_BYTES_MIN, GAIN_SHARE_MIN * quotaBytes));
+}
+
+/** A defragmentation writes a copy of the database before it removes the original. */
+export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem | undefined {
+  const requiredBytes = (member?.dbInUseBytes ?? 0) + RESERVE_BYTES;
+  if (freeBytes >= requiredBytes) return undefined;
+  return {
+    problem: `a defragmentation needs ${humanBytes(requiredBytes)} of free space, but the disk has ${humanBytes(freeBytes)}`,
+    advice: "free some space on the disk of its data directory, or enlarge the disk",
+  };
+}
+
+/**
+ * While the database is full, members that are down are not waited for. The pause then costs no writes, and the alarm
+ * would keep them from being replaced.
+ * @returns why this machine's member must not pause now, or undefined if it may.
+ */
+export function findReasonToWait(
+  own: MachineStatus,
+  others: readonly OtherMember[],
+  isFull: boolean,
+): string | undefined {
+  for (const { member, isRunning, status } of others) {
+    const label = labelOf(member);
+    if (status?.isDefragmenting) return `${label} is being defragmented`;
+    if (isFull && (status !== undefined || !isRunning || member.isLearner)) continue;
+    if (status === undefined) return `the agent of ${label} does not answer`;
+    if (!hasLeader(status.member)) return `${label} is not healthy`;
+    const lag = (own.member?.appliedIndex ?? 0) - (status.member?.appliedIndex ?? 0);
+    if (lag > LAG_ENTRIES_MAX) return `${label} is still catching up`;
+  }
+  const voters = 1 + others.filter(({ member }) => !member.isLearner).length;
+  if (!isFull && voters < (own.size ?? 0)) return `the cluster has only ${voters} of its ${own.size} voters`;
+  return undefined;
+}
+
+/** The smallest database has probably been defragmented already, so the leadership need not move again. */
+export function chooseSuccessor(others: readonly OtherMember[]): OtherMember | undefined {
+  const getSize = ({ status }: OtherMember): number => status?.member?.dbBytes ?? 0;
+  return others
+    .filter(({ member, status }) => !member.isLearner && hasLeader(status?.member))
+    .toSorted((a, b) => getSize(a) - getSize(b))[0];
+}

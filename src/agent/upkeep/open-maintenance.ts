@@ -1,0 +1,56 @@
+/** Implements Maintenance with a new connection to this machine's member for each call, because calls are rare. */
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { AgentSettings } from "../member/agent-settings.ts";
+import { ownConnector } from "../member/own-connector.ts";
+import { explained } from "../membership/explained.ts";
+import type { Maintenance } from "../ports/maintenance.ts";
+import { closing } from "../support/closing.ts";
+
+const CALL_TIMEOUT_MS = 10_000;
+/** For the calls that go through the whole database. */
+const REWRITE_TIMEOUT_MS = 3_600_000;
+
+/** Sends nothing yet. */
+export function openMaintenance(
+  settings: AgentSettings,
+  identity: MemberIdentity,
+  signal: AbortSignal,
+): Maintenance {
+  const connect = ownConnector(settings, identity, signal);
+  const call = async <Q, R>(method: ClientMethod<Q, R>, request: Q, timeoutMs: number): Promise<void> => {
+    const member = await connect();
+    await closing(member, signal, () => member.call(method, request, performance.now() + timeoutMs));
+  };
+  return {
+    compact: (revision) =>
+      explained(
+        `cannot compact revision ${revision}`,
+        call(rpc.KV.Compact, { revision, physical: true }, REWRITE_TIMEOUT_MS).catch(ignoreCompacted),
+      ),
+    defragment: () =>
+      explained("cannot defragment the member", call(rpc.Maintenance.Defragment, {}, REWRITE_TIMEOUT_MS)),
+    moveLeader: (targetId) =>
+      explained(
+        `cannot make ${formatId(targetId)} the leader`,
+        call(rpc.Maintenance.MoveLeader, { targetId }, CALL_TIMEOUT_MS),
+      ),
+    disarm(memberId) {
+      const request = { action: rpc.AlarmAction.deactivate, memberId, alarm: rpc.AlarmType.nospace };
+      return explained("cannot disarm the alarm", call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS));
+    },
+    removeLearner: (id) =>
+      explained(
+        `cannot remove learner ${formatId(id)}`,
+        call(rpc.Cluster.MemberRemove, { id }, CALL_TIMEOUT_MS),
+      ),
+  };
+}
+
+/** etcd's own compactor, or an application, may have been first. */
+function ignoreCompacted(error: unknown): void {
+  if (!(error instanceof EtcdError && error.is("compacted"))) throw error;
+}

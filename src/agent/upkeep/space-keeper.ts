@@ -1,0 +1,272 @@
+/**
+ * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space decides.
+ * docs/internals/space.md explains the design. The simulator runs this class as it is.
+ */
+import type { ClusterView } from "#client/signed/next-report.ts";
+import { EnvironmentError, isExpected, RefusedError, toError } from "#lib/errors.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import type { ReportedAlarm } from "#wire/signed/messages.ts";
+import { locked, POLL_MS } from "../membership/replacement.ts";
+import type { Clock } from "../ports/machine.ts";
+import type { Maintenance } from "../ports/maintenance.ts";
+import type { OpenCluster } from "../ports/network.ts";
+import { labelOf } from "../rules/decide-join.ts";
+import type { JoinRecord } from "../rules/join-record.ts";
+import { hasLeader, type MachineStatus, type MemberStatus } from "../rules/machine-status.ts";
+import {
+  checkRoomForCopy,
+  chooseSuccessor,
+  findReasonToWait,
+  needsDefragmentation,
+  type PastDefragmentation,
+} from "../rules/space/decide-defragmentation.ts";
+import { decideDisarm, hasRoom } from "../rules/space/decide-disarm.ts";
+import type { OtherMember } from "../rules/space/other-member.ts";
+import { formatQuotaShare, getQuotaShare, QUOTA_SHARES } from "../rules/space/quota-share.ts";
+import { RevisionHistory } from "../rules/space/revision-history.ts";
+import { adviseNearQuota } from "../rules/space/space-advice.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { closing } from "../support/closing.ts";
+import { type WaitLog, waitLog } from "../support/wait-log.ts";
+
+/** The pause between two rounds: normally, while the NOSPACE alarm is raised, and after a fault. */
+const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
+/** The leader leaves this many rounds to the followers, so that the leadership moves only once. */
+const LEADER_ROUNDS = 3;
+
+export interface SpacePorts {
+  readonly memberId: bigint;
+  readonly maintenance: Maintenance;
+  /** Makes a linearizable read at this machine's member. */
+  readCluster(): Promise<ClusterView>;
+  openCluster(): OpenCluster;
+  /** From 0 up to 1. */
+  random(): number;
+}
+
+interface OwnStatus extends MachineStatus {
+  readonly member: MemberStatus;
+}
+
+/** A failure that the operator must hear of, unlike a reason to wait. */
+class LastingError extends EnvironmentError {}
+
+export class SpaceKeeper {
+  readonly #context: AgentContext;
+  readonly #ports: SpacePorts;
+  readonly #signal: AbortSignal;
+  readonly #clock: Clock;
+  readonly #history: RevisionHistory;
+  readonly #wait: WaitLog;
+  #last: (Omit<PastDefragmentation, "agoMs"> & { readonly endMs: number }) | undefined;
+  /** Whether the NOSPACE alarm was raised at the start of the round. */
+  #isFull = false;
+  #leaderRounds = 0;
+  #hasWarned = false;
+
+  constructor(context: AgentContext, ports: SpacePorts, signal: AbortSignal) {
+    const { machine } = context;
+    this.#context = context;
+    this.#ports = ports;
+    this.#signal = signal;
+    this.#clock = machine.clock(signal);
+    this.#history = new RevisionHistory(machine.policy.retention);
+    this.#wait = waitLog(machine.logger, this.#clock.now, "waiting to make room in the database");
+  }
+
+  /** Runs until the signal aborts, and rejects with its reason. */
+  async run(): Promise<never> {
+    let pauseMs = ROUND_MS.full;
+    for (;;) {
+      // Two agents that have stepped back for each other must not meet again.
+      await this.#clock.sleep(pauseMs * (0.5 + this.#ports.random()));
+      pauseMs = await this.#takeRound();
+    }
+  }
+
+  /** @returns the pause before the next round. */
+  async #takeRound(): Promise<number> {
+    try {
+      const own = await this.#readOwnStatus();
+      if (own !== undefined) await this.#look(own);
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      if (!isExpected(error)) throw error;
+      this.#leaderRounds = 0;
+      if (error instanceof RefusedError || error instanceof LastingError) return this.#fail(error);
+      // Other parts of the agent speak up for a member that has no quorum, or no vote yet.
+      if (error.code !== "cluster_unavailable" && error.code !== "learner_not_ready")
+        this.#wait(error.message);
+    }
+    this.#context.setFault("space", undefined);
+    return this.#isFull ? ROUND_MS.full : ROUND_MS.normal;
+  }
+
+  /** Asks the cluster only if this machine's own status gives a reason to. */
+  async #look(own: OwnStatus): Promise<void> {
+    const { member, managesSpace, alarms: reported = [] } = own;
+    const compactable = this.#history.advance(this.#clock.now(), member.revision ?? 0);
+    this.#warnOfQuota(own);
+    const isTight = reported.length > 0 || getQuotaShare(member) >= QUOTA_SHARES.compact;
+    this.#isFull = false;
+    if (!managesSpace || !(isTight || this.#isDue(member))) return;
+    const { alarms = [], isLeader } = await this.#ports.readCluster();
+    // Disarming NOSPACE would also lift etcd's protection of corrupt data.
+    if (alarms.some(({ type }) => type !== "NOSPACE")) return;
+    this.#isFull = alarms.length > 0;
+    // As in etcd, only the leader's retention counts.
+    if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
+      await this.#ports.maintenance.compact(compactable);
+    if (isLeader && this.#isFull && hasRoom(member))
+      await this.#withCluster((cluster) => this.#disarm(cluster, alarms));
+    else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#takeTurn(cluster, own));
+    else this.#leaderRounds = 0;
+  }
+
+  #isDue(member: MemberStatus): boolean {
+    const last = this.#last && { ...this.#last, agoMs: this.#clock.now() - this.#last.endMs };
+    return needsDefragmentation(member, this.#isFull, last);
+  }
+
+  async #disarm(cluster: OpenCluster, alarms: readonly ReportedAlarm[]): Promise<void> {
+    const { maintenance } = this.#ports;
+    const { logger } = this.#context.machine;
+    const { others, record } = await this.#survey(cluster);
+    const decision = decideDisarm(others, record);
+    if (decision.type === "wait") return this.#wait(decision.reason);
+    if (decision.type === "remove") {
+      await maintenance.removeLearner(decision.member.id);
+      logger.warn("removed a learner whose database is full", { member: labelOf(decision.member) });
+    }
+    for (const { member } of alarms) await maintenance.disarm(BigInt(`0x${member}`));
+    logger.info("disarmed the NOSPACE alarm, because the members have room again");
+  }
+
+  /** @throws EnvironmentError if it is not this member's turn. */
+  async #takeTurn(cluster: OpenCluster, own: OwnStatus): Promise<void> {
+    const shortage = checkRoomForCopy(own);
+    if (shortage !== undefined)
+      throw new LastingError("disk_full", shortage.problem, { advice: shortage.advice });
+    const others = await this.#checkOthers(cluster, own);
+    if (own.member.role === "leader" && hasOtherVoter(others)) return this.#handOver(others);
+    // The lock keeps member changes away. A full database grants no lock, and so allows no such change either.
+    const work = (): Promise<void> => this.#defragment(cluster);
+    await (this.#isFull ? work() : locked(cluster, work));
+  }
+
+  async #handOver(others: readonly OtherMember[]): Promise<void> {
+    const successor = chooseSuccessor(others)?.member;
+    if (successor === undefined || ++this.#leaderRounds <= LEADER_ROUNDS) return;
+    await this.#ports.maintenance.moveLeader(successor.id);
+    this.#context.machine.logger.info("handed over the leadership before a defragmentation", {
+      to: labelOf(successor),
+    });
+  }
+
+  /** Each agent sets its flag before it reads the others', so at least one of two that try at once steps back. */
+  async #defragment(cluster: OpenCluster): Promise<void> {
+    const context = this.#context;
+    context.isDefragmenting = true;
+    try {
+      const before = await this.#readOwnStatus();
+      if (before === undefined) return;
+      const others = await this.#checkOthers(cluster, before);
+      const { isLeader } = await this.#ports.readCluster();
+      if (isLeader && hasOtherVoter(others)) return;
+      const tookMs = await this.#pauseMember(before.member);
+      const after = await this.#readOwnStatus();
+      context.machine.logger.info("defragmented this member", {
+        before: humanBytes(before.member.dbBytes ?? 0),
+        after: after && humanBytes(after.member.dbBytes ?? 0),
+        took: `${Math.round(tookMs) / 1000}s`,
+      });
+    } finally {
+      // After the signal, the flag belongs to the member's next start.
+      if (!this.#signal.aborted) context.isDefragmenting = false;
+    }
+  }
+
+  /** Ends only when the member serves again, even if the call has failed. @returns the time until then. */
+  async #pauseMember({ compactRevision }: MemberStatus): Promise<number> {
+    const { now, sleep } = this.#clock;
+    const startMs = now();
+    const failure = await this.#ports.maintenance.defragment().catch(toError);
+    while (!(await this.#isServing())) await sleep(POLL_MS);
+    const tookMs = now() - startMs;
+    this.#last = { endMs: now(), tookMs, compactRevision: failure ? undefined : compactRevision };
+    if (failure instanceof EnvironmentError)
+      throw new LastingError(failure.code, failure.problem, {
+        advice: "see the member's log",
+        cause: failure,
+      });
+    if (failure) throw failure;
+    return tookMs;
+  }
+
+  #isServing(): Promise<boolean> {
+    return this.#ports.readCluster().then(
+      () => true,
+      (error: unknown) => error instanceof RefusedError,
+    );
+  }
+
+  /** @throws EnvironmentError if this member must not pause now. */
+  async #checkOthers(cluster: OpenCluster, own: OwnStatus): Promise<readonly OtherMember[]> {
+    const { others } = await this.#survey(cluster);
+    const reason = findReasonToWait(own, others, this.#isFull);
+    if (reason !== undefined) throw new EnvironmentError("unavailable", reason);
+    return others;
+  }
+
+  async #survey(
+    cluster: OpenCluster,
+  ): Promise<{ others: readonly OtherMember[]; record: JoinRecord | undefined }> {
+    const { members, answering, listening, record } = await cluster.survey();
+    const asked = members
+      .filter(({ id }) => id !== this.#ports.memberId)
+      .map(async (member) => ({
+        member,
+        isRunning: answering.has(member.id) || listening.has(member.id),
+        status: await this.#context.askAgent(member),
+      }));
+    return { others: await Promise.all(asked), record };
+  }
+
+  #withCluster(work: (cluster: OpenCluster) => Promise<void>): Promise<void> {
+    const cluster = this.#ports.openCluster();
+    return closing(cluster, this.#signal, () => work(cluster));
+  }
+
+  /** @returns undefined unless the member has a leader. */
+  async #readOwnStatus(): Promise<OwnStatus | undefined> {
+    const { askAgent, machine } = this.#context;
+    const status = await askAgent({ id: this.#ports.memberId, peerUrls: machine.contact.peerUrls });
+    this.#signal.throwIfAborted();
+    return status?.member && hasLeader(status.member) ? { ...status, member: status.member } : undefined;
+  }
+
+  #warnOfQuota(own: OwnStatus): void {
+    const isNear = getQuotaShare(own.member) >= QUOTA_SHARES.warn;
+    if (isNear && !this.#hasWarned)
+      this.#context.machine.logger.warn(
+        "the database is nearing its quota, at which the cluster rejects writes",
+        {
+          size: formatQuotaShare(own.member),
+          advice: `if this lasts, ${adviseNearQuota(own)}`,
+        },
+      );
+    this.#hasWarned = isNear;
+  }
+
+  #fail(error: RefusedError | LastingError): number {
+    const { machine, getFault, setFault } = this.#context;
+    if (getFault("space") === undefined)
+      machine.logger.warn("cannot make room in the database; quorate keeps trying", { error });
+    setFault("space", error);
+    return ROUND_MS.fault;
+  }
+}
+
+function hasOtherVoter(others: readonly OtherMember[]): boolean {
+  return others.some(({ member }) => !member.isLearner);
+}

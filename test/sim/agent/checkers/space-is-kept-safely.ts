@@ -1,0 +1,54 @@
+/** The agents pause one follower of a healthy cluster at a time, keep the history that was asked for, and disarm only with room. */
+import type { EtcdMember } from "../etcd/etcd-member.ts";
+import type { Entry } from "../etcd/log.ts";
+import { listVoters } from "../etcd/log.ts";
+
+export const RETENTION_MS = 10_000;
+/** An agent's answers are at most this old when it acts on them, unless it was paused. */
+const ANSWER_AGE_MS = 15_000;
+
+export function checkCompaction({ host }: EtcdMember, kept: Entry): void {
+  const { world } = host;
+  world.check(
+    world.time.now - kept.writtenAtMs >= RETENTION_MS,
+    "retention-is-kept",
+    `${host.name} compacts up to a write that is ${world.time.now - kept.writtenAtMs} ms old`,
+  );
+}
+
+export function checkDefragmentation(member: EtcdMember): void {
+  const { host, data } = member;
+  const { world, name } = host;
+  const { cluster, applied } = data;
+  // Two copies of a disk answer for the same member.
+  if (cluster.hasRunCopy) return;
+  const sinceMs = world.time.now - ANSWER_AGE_MS;
+  const wasFull = cluster.isFull || cluster.disarmedAtMs > sinceMs;
+  for (const { member: other } of world.hosts) {
+    if (other?.data.cluster !== cluster || !other.isDefragmenting) continue;
+    // While the database is full, a member that cannot be reached is not waited for.
+    const isHidden = wasFull && !world.network.hasRoute(host, other.host, "member");
+    world.check(isHidden, "one-defragmentation", `${name} and ${other.host.name} pause together`);
+  }
+  world.check(
+    !member.isLeader || listVoters(applied).length === 1,
+    "leader-hands-over",
+    `${name} pauses while it leads`,
+  );
+  if (wasFull || host.pausedUntilMs > sinceMs) return;
+  for (const { id } of applied.members)
+    world.check(
+      (cluster.heardAtMs.get(id) ?? 0) >= sinceMs,
+      "only-while-healthy",
+      `${name} pauses while member ${id} is down`,
+    );
+}
+
+export function checkDisarm({ host, data }: EtcdMember): void {
+  const { world, name } = host;
+  world.check(
+    data.dbBytes < (world.settings.quotaBytes ?? 0),
+    "disarms-with-room",
+    `${name} disarms the alarm with ${data.dbBytes} bytes`,
+  );
+}

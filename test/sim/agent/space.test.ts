@@ -1,0 +1,64 @@
+import { expect, test } from "vitest";
+import { story } from "./script.ts";
+
+const QUOTA = { quotaBytes: 100_000 };
+
+test(
+  "steady writes never fill the database, although they exceed the quota many times",
+  story(async ({ world, wait }, cluster) => {
+    await wait(200);
+    expect(cluster.committed.writtenBytes).toBeGreaterThan(4 * QUOTA.quotaBytes);
+    expect(world.states.counts["database full"]).toBe(0);
+  }, QUOTA),
+);
+
+test(
+  "no member is defragmented while one is down, and all are once it is back",
+  story(async ({ world, m3, wait }, cluster) => {
+    m3.powerOff();
+    await wait(5);
+    for (const { volume } of world.hosts) if (volume.data !== undefined) volume.data.dbBytes = 85_000;
+    await wait(60);
+    expect(world.states.counts.defragmented).toBe(0);
+    m3.powerOn();
+    await wait(90);
+    expect(world.states.counts).toMatchObject({ defragmented: 3, "database full": 0 });
+    expect(cluster.isFull).toBe(false);
+  }, QUOTA),
+);
+
+test(
+  "a full database does not keep a dead member from being replaced",
+  story(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
+    await lose(m3);
+    cluster.burstBytes = QUOTA.quotaBytes;
+    await wait(3);
+    expect(cluster.isFull).toBe(true);
+    expect(await becomeHealthy()).toBe(cluster);
+    expect(world.states.counts["defragmented while full"]).toBeGreaterThanOrEqual(2);
+  }, QUOTA),
+);
+
+test(
+  "a member without room for a copy says so, and the alarm stays until it has room",
+  story(async ({ m2, wait }, cluster) => {
+    m2.conditions.add("littleSpace");
+    cluster.burstBytes = QUOTA.quotaBytes;
+    await wait(90);
+    expect(cluster.isFull).toBe(true);
+    expect((await m2.agent?.api.status())?.faults).toMatchObject([{ kind: "space", code: "disk_full" }]);
+    m2.conditions.clear();
+  }, QUOTA),
+);
+
+test(
+  "the agents leave a corrupt cluster alone",
+  story(async ({ world, getLeader, wait }, cluster) => {
+    const alarms = ["CORRUPT", "NOSPACE"].map((type) => ({ member: getLeader().id, type }));
+    cluster.alarms = alarms;
+    await wait(60);
+    expect(cluster.alarms).toEqual(alarms);
+    expect(world.states.counts.compacted).toBe(0);
+    cluster.alarms = [];
+  }, QUOTA),
+);

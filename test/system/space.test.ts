@@ -1,0 +1,142 @@
+/** The agents keep room in the database of real members, and their advice works where they cannot. */
+import { describe, expect, test } from "vitest";
+import { DefaultCluster, type DefaultMachine, SERVING } from "#test/interop/agent/default-cluster.ts";
+import { awaitFindings, awaitHealthy } from "#test/interop/agent/operator.ts";
+import { reported } from "#test/interop/agent/under-join.ts";
+import { ETCDS, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+const QUOTA = "--quota-backend-bytes=2000000";
+const VALUE = "v".repeat(120_000);
+const DEFRAGMENTED = /defragmented this member/;
+const DISARMED = /disarmed the NOSPACE alarm/;
+
+/** Writes until the cluster rejects a write. @param getKey The same key leaves only history behind. */
+async function fill(
+  cluster: DefaultCluster,
+  machine: DefaultMachine,
+  getKey: (count: number) => string,
+): Promise<void> {
+  const write = async (): Promise<void> => {
+    for (let count = 0; count < 100; count++) await cluster.etcdctl(machine, "put", getKey(count), VALUE);
+  };
+  await expect(write()).rejects.toThrow("database space exceeded");
+}
+
+async function readAdvice(cluster: DefaultCluster): Promise<string> {
+  const { findings } = await awaitFindings(cluster, ["alarm"]);
+  return findings.find(({ code }) => code === "alarm")?.advice ?? "";
+}
+
+/** Runs every `quorate ctl` command that the advice names, in its order. */
+async function follow(cluster: DefaultCluster, advice: string): Promise<void> {
+  const commands = [...advice.matchAll(/`quorate (ctl [^`]+)`/g)].map(([, command = ""]) => command);
+  expect(commands).not.toEqual([]);
+  for (const command of commands)
+    expect(await cluster.operate(...command.split(" "))).toMatchObject({ code: 0 });
+}
+
+describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node", quorateNode]] as const)(
+  "%s",
+  ([, found]) => {
+    test("with users enabled, a database that is full of history gets room again, and keeps its keys", async (context) => {
+      const [lab, kind] = openLab(context, found);
+      const cluster = await DefaultCluster.open(lab, kind, 3);
+      const etcdFlags = [QUOTA, "--auto-compaction-retention=20s"];
+      const machines = await cluster.found(["a", "b", "c"], { etcdFlags });
+      const [a] = machines;
+      await cluster.etcdctl(a, "put", "key", "kept");
+      await cluster.etcdctl(a, "user", "add", "root", "--no-password");
+      await cluster.etcdctl(a, "user", "grant-role", "root", "root");
+      await cluster.etcdctl(a, "auth", "enable");
+
+      await fill(cluster, a, () => "large");
+      await Promise.any(machines.map(({ program }) => program.says(DISARMED)));
+      await awaitHealthy(cluster);
+      expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
+      expect(await cluster.etcdctl(a, "get", "key")).toBe("key\nkept");
+      const output = machines.map(({ program }) => program.output).join();
+      expect(output).toMatch(DEFRAGMENTED);
+      expect(output).not.toMatch(/cannot make room|cannot report/);
+    });
+  },
+);
+
+test("each member is defragmented after a compaction, and the leader hands over first", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await DefaultCluster.open(lab, etcd, 3);
+  const machines = await cluster.found(["a", "b", "c"], { etcdFlags: ["--quota-backend-bytes=10000000"] });
+  const [a] = machines;
+  for (let count = 0; count < 15; count++) await cluster.etcdctl(a, "put", "large", VALUE);
+  await cluster.etcdctl(a, "compaction", "--physical", "16");
+  // etcd counts the free pages only after further commits.
+  for (let count = 0; count < 10; count++) await cluster.etcdctl(a, "put", "small", "value");
+
+  await Promise.all(machines.map(({ program }) => program.says(DEFRAGMENTED)));
+  const { output } = await cluster.operate("status", "--json");
+  const sizes = (JSON.parse(output) as { machines: { dbBytes: number }[] }).machines.map((it) => it.dbBytes);
+  expect(Math.max(...sizes)).toBeLessThan(400_000);
+  expect(machines.map(({ program }) => program.output)).toContainEqual(
+    expect.stringMatching(/handed over the leadership before a defragmentation.*defragmented this member/s),
+  );
+});
+
+test("a full database with a dead member gets room, and the member is then replaced", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await DefaultCluster.open(lab, etcd, 3);
+  const options = { flags: ["--replace-after=1s"], etcdFlags: [QUOTA, "--auto-compaction-retention=20s"] };
+  const [a, , c] = await cluster.found(["a", "b", "c"], options);
+  await c.program.stop("SIGKILL");
+  await awaitFindings(cluster, ["silent"]);
+  await eventually("the others have a leader", () => cluster.etcdctl(a, "get", "key"), SLOW_POLL_MS);
+  await fill(cluster, a, () => "large");
+
+  const d = cluster.start("d", options);
+  await d.program.says(/the alarm NOSPACE blocks all writes/);
+  await d.program.says(SERVING);
+  await reported(cluster.joinUrl, "a", "b", "d");
+  expect(await cluster.etcdctl(d, "put", "after", "alarm")).toBe("OK");
+});
+
+test("a database that is full of keys gets a warning first, keeps its history, and recovers by the advice", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await DefaultCluster.open(lab, etcd, 1);
+  const [a] = await cluster.found(["a"], { etcdFlags: [QUOTA] });
+  for (let count = 0; count < 11; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
+  await a.program.says(/the database is nearing its quota/);
+  expect((await awaitFindings(cluster, ["near-quota"])).state).toBe("healthy");
+
+  // The rejection alone would not do, because a defragmentation could still make room.
+  for (let mark = a.program.mark(), round = 0; ; mark = a.program.mark(), round++) {
+    await fill(cluster, a, (count) => `late/${round}/${count}`);
+    const [, size = ""] = await a.program.says(/defragmented this member.*after\W+([\d.]+) MB/, mark);
+    if (Number(size) > 1.8) break;
+    await a.program.says(DISARMED, mark);
+  }
+  expect(await cluster.etcdctl(a, "get", "early/0", "--rev=2", "--keys-only")).toBe("early/0");
+  await follow(cluster, await readAdvice(cluster));
+  expect(await readAdvice(cluster)).toContain("no history is left to compact, so delete keys");
+
+  const mark = a.program.mark();
+  await cluster.etcdctl(a, "del", "--prefix", "early/");
+  await follow(cluster, await readAdvice(cluster));
+  await a.program.says(DISARMED, mark);
+  expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
+});
+
+test("with --manage-space=false the alarm stays until the operator acts, and a higher quota ends it too", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await DefaultCluster.open(lab, etcd, 1);
+  const [a] = await cluster.found(["a"], { flags: ["--manage-space=false"], etcdFlags: [QUOTA] });
+  await fill(cluster, a, () => "large");
+  await follow(cluster, await readAdvice(cluster));
+  await awaitHealthy(cluster);
+  expect(a.program.output).not.toMatch(DEFRAGMENTED);
+
+  await fill(cluster, a, (count) => `key/${count}`);
+  await a.program.stop();
+  const restarted = cluster.start("a", { etcdFlags: ["--quota-backend-bytes=8000000"] });
+  await restarted.program.says(DISARMED);
+  expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
+});
