@@ -14,15 +14,22 @@ import { checkStop } from "./membership/checks/check-stop.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
 import { joinCluster, type Start } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
-import type { AgentApi, CallBackRequest, CallBackResult, InspectionQuery } from "./ports/agent-api.ts";
+import type {
+  AgentApi,
+  BackupRequest,
+  CallBackRequest,
+  CallBackResult,
+  InspectionQuery,
+} from "./ports/agent-api.ts";
 import type { Machine } from "./ports/machine.ts";
 import type { MemberExit } from "./ports/member-program.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
 import { Greeter } from "./recovery/greeter.ts";
 import { abortAfterRestart, EMPTY_STATE, type Greeting, recordAttempt } from "./rules/agent-state.ts";
 import type { Attempt } from "./rules/attempt.ts";
+import { holdBackup } from "./rules/backups/held-backups.ts";
 import { isMovedLearner, type RestartDecision, START } from "./rules/decide-restart.ts";
-import type { MachineStatus } from "./rules/machine-status.ts";
+import type { ListedBackup, MachineStatus } from "./rules/machine-status.ts";
 import {
   chooseNextStep,
   isSameStep,
@@ -136,11 +143,16 @@ export class Supervisor implements AgentApi {
     return callBack(this.#machine.agents, caller, this.#life.signal);
   }
 
+  backUp(request: BackupRequest): Promise<ListedBackup> {
+    return this.#local.backups.takeNow(request);
+  }
+
   async freeze(attempt: Attempt): Promise<void> {
     const { store } = this.#local;
     const { signal } = this.#stopping;
     signal.throwIfAborted();
-    store.update((state) => recordAttempt(state, { ...attempt, isOwn: false }));
+    const now = this.#machine.clock(signal).date();
+    store.update((state) => holdBackup(recordAttempt(state, { ...attempt, isOwn: false }), attempt, now));
     this.#review();
     // If the attempt ends meanwhile, its driver notices that when it asks again.
     const isOpen = (): boolean => store.current.attempts.some(({ id }) => id === attempt.id);

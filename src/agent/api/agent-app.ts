@@ -16,6 +16,7 @@ import type { AgentApi } from "../ports/agent-api.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import {
   ATTEMPT,
+  BACKUP_REQUEST,
   CALL_BACK_REQUEST,
   GREETING,
   INSPECTION_QUERY,
@@ -78,6 +79,7 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
     await api.recover(await readJson(c, RECOVERY_ORDER));
     return respond(c, {});
   });
+  app.post("/v1/back-up", async (c) => respond(c, await api.backUp(await readJson(c, BACKUP_REQUEST))));
 
   app.notFound((c) =>
     respondWithError(

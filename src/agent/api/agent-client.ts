@@ -15,11 +15,20 @@ import {
 } from "./agent-connection.ts";
 import { CLOSED, toConnectionFailure } from "./connection-failure.ts";
 import { probePeer } from "./probe-peer.ts";
-import { CALL_BACK_RESULT, ERROR_BODY, GREETING, MACHINE_STATUS, type Schema } from "./schemas.ts";
+import {
+  CALL_BACK_RESULT,
+  ERROR_BODY,
+  GREETING,
+  LISTED_BACKUP,
+  MACHINE_STATUS,
+  type Schema,
+} from "./schemas.ts";
 
 /** An order waits for a sync of the disk, and perhaps for the member to stop. */
 const ORDER_TIMEOUT_MS = 60_000;
 const INSPECTION_TIMEOUT_MS = 1_800_000;
+/** The agent abandons a backup after an hour, and may have to finish another one first. */
+const BACKUP_TIMEOUT_MS = 7_500_000;
 /** During a longer call, the client checks this often that the agent is still there. */
 const PING_INTERVAL_MS = 5000;
 /** A longer call fails after this many pings in a row have failed. */
@@ -61,6 +70,7 @@ export class AgentClient implements AgentNetwork {
       callBack: (caller) => post("/v1/call-back", caller, CALL_BACK_RESULT, 2 * ANSWER_TIMEOUT_MS),
       freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
       recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
+      backUp: (request) => post("/v1/back-up", request, LISTED_BACKUP, BACKUP_TIMEOUT_MS),
     };
   }
 

@@ -8,10 +8,16 @@ import type { Problem } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
-import type { BackupStatus } from "../backup/backup-status.ts";
-import type { CallBackRequest, CallBackResult, InspectionQuery } from "../ports/agent-api.ts";
-import type { AgentState, Greeting, RememberedMember } from "../rules/agent-state.ts";
+import type { BackupRequest, CallBackRequest, CallBackResult, InspectionQuery } from "../ports/agent-api.ts";
+import type {
+  AgentState,
+  Greeting,
+  HeldBackup,
+  RememberedBackups,
+  RememberedMember,
+} from "../rules/agent-state.ts";
 import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "../rules/attempt.ts";
+import type { BackupStatus } from "../rules/backups/backup-status.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { Lineage, ReplacedCluster } from "../rules/lineage.ts";
 import type { LogPosition } from "../rules/log-position.ts";
@@ -138,6 +144,7 @@ const ATTEMPT_FIELDS = {
   replaces: IDS,
   command: PROSE,
   typedCommand: v.optional(PROSE),
+  backup: v.optional(BACKUP_NAME),
 };
 
 export const ATTEMPT = defineObject<Attempt>(ATTEMPT_FIELDS);
@@ -156,6 +163,12 @@ const REMEMBERED_MEMBER = defineObject<RememberedMember>({
   removal: v.optional(v.picklist(["removed", "left"])),
 });
 
+const BACKUP_STATUS = defineObject<BackupStatus>({
+  lastAt: v.optional(TIME),
+  dueAt: TIME,
+  intervalMs: COUNT,
+});
+
 export const AGENT_STATE = defineObject<AgentState>({
   ...RECOVERY_FIELDS,
   token: v.optional(NAME),
@@ -164,6 +177,10 @@ export const AGENT_STATE = defineObject<AgentState>({
   lastWrite: v.optional(LAST_WRITE),
   mayFence: v.optional(v.boolean()),
   founding: v.optional(v.picklist(["install", "start"])),
+  backup: v.optional(defineObject<RememberedBackups>({ clusterId: ID, token: NAME, status: BACKUP_STATUS })),
+  heldBackups: v.optional(
+    defineList(defineObject<HeldBackup>({ name: BACKUP_NAME, generation: GENERATION, since: TIME })),
+  ),
 });
 
 export const GREETING = defineObject<Greeting>({
@@ -220,7 +237,9 @@ const MEMBER_STATUS = defineObject<MemberStatus>({
   certificate: v.optional(v.object({ file: NAME, from: TIME, until: TIME })),
 });
 
-const LISTED_BACKUP = defineObject<ListedBackup>({
+export const BACKUP_REQUEST = defineObject<BackupRequest>({ taken: defineList(BACKUP_NAME) });
+
+export const LISTED_BACKUP = defineObject<ListedBackup>({
   name: BACKUP_NAME,
   time: TIME,
   clusterId: ID,
@@ -234,12 +253,6 @@ const BACKUP_LISTING = defineObject<BackupListing>({
   found: defineList(LISTED_BACKUP, BACKUPS_MAX),
   damaged: defineList(BACKUP_NAME, BACKUPS_MAX),
   problem: v.optional(PROSE),
-});
-
-const BACKUP_STATUS = defineObject<BackupStatus>({
-  lastAt: v.optional(TIME),
-  dueAt: TIME,
-  intervalMs: COUNT,
 });
 
 const ACTIVITY = defineObject<Activity>({
@@ -277,6 +290,8 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   backups: v.optional(BACKUP_LISTING),
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
   takesBackups: v.boolean(),
+  declinesBackups: v.optional(v.boolean()),
+  heldBackups: v.optional(defineList(BACKUP_NAME)),
   backup: v.optional(BACKUP_STATUS),
   managesSpace: v.optional(v.boolean()),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),

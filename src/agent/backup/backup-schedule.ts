@@ -1,83 +1,169 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
-import { hasCode, isExpected, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, isExpected, RefusedError } from "#lib/errors.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { BackupError } from "./backup-error.ts";
+import type { BackupRequest } from "../ports/agent-api.ts";
+import type { ListedBackup } from "../rules/machine-status.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
-import type { BackupResults } from "./backup-results.ts";
 
 /** The pause while another member takes a backup, or while this one has no quorum or report. */
 const POLL_MS = 2000;
 /** That long without a quorum or a report counts as a failure. */
 const PATIENCE_MS = 300_000;
+/** An operator waits this long for an election, and this long for another member's backup. */
+const REQUEST_PATIENCE_MS = { quorum: 20_000, turn: 600_000 };
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
+/** A pause looks at the time of day this often, because a clock that is set forward makes a backup due. */
+const CLOCK_CHECK_MS = 30_000;
 
 /** A BackupError names the step that failed. The code `cluster_unavailable` means that waiting may help. */
 export interface BackupPort {
-  /** Milliseconds since 1970. */
-  date(): number;
-  /** Returns the token's backups in this member's destination, the newest first. */
-  list(): Promise<readonly BackupInfo[]>;
-  /** Runs `work` unless another member is taking a backup. @returns whether it ran. */
-  inTurn(work: (turn: BackupTurn) => Promise<void>): Promise<boolean>;
+  /** Returns the result of `selectRelevant` for this member's destination. */
+  list(): Promise<readonly ListedBackup[]>;
+  /** Runs `work` unless another member is taking a backup. @returns undefined if it did not run. */
+  inTurn<T extends object>(work: (turn: BackupTurn) => Promise<T>): Promise<T | undefined>;
+  /** Removes the backups that have expired since this one was taken. */
+  prune(saved: ListedBackup): Promise<void>;
 }
 
 export interface BackupTurn {
   /** Makes a linearizable read. */
   position(): Promise<Omit<BackupInfo, "time">>;
-  save(info: BackupInfo): Promise<void>;
+  /** Resolves once the backup has been read back and listed. */
+  save(info: BackupInfo): Promise<ListedBackup>;
 }
 
 export interface ScheduleOptions {
-  readonly name: string;
   /** In hex, as `formatId` writes it. */
   readonly clusterId: string;
   readonly intervalMs: number;
-  readonly results: Pick<BackupResults, "succeeded" | "failed">;
+  /** The machine's `Clock`. */
+  readonly clock: {
+    readonly now: () => number;
+    readonly date: () => number;
+    readonly sleep: (ms: number) => Promise<void>;
+  };
+  /** Gets the time of the cluster's newest backup in this destination, whenever the schedule has looked. */
+  readonly onLastBackup: (time: number | undefined) => void;
   readonly onFailure: (error: Error) => void;
   /** Called whenever the backups are up to date, which ends a failure. */
-  readonly onCurrent?: () => void;
+  readonly onCurrent: () => void;
+}
+
+/**
+ * Returns the backups that a cluster's schedule depends on. Once it has one of its own, no other cluster can stop it.
+ * @param listed The newest comes first.
+ */
+export function selectRelevant<Backup extends BackupInfo>(
+  listed: readonly Backup[],
+  clusterId: string,
+): readonly Backup[] {
+  const own = listed.filter((backup) => backup.clusterId === clusterId);
+  return own.length > 0 ? own : listed;
 }
 
 export class BackupSchedule {
+  readonly #port: BackupPort;
   readonly #options: ScheduleOptions;
-  /** The time of this member's last backup, which the destination may not list. */
+  /** The time of this member's last backup, which an older listing lacks. */
   #savedAt = 0;
+  /** The times of this member's backups that have failed, but that the destination may list all the same. */
+  #failedTimes: readonly number[] = [];
+  /** When the next backup is due, as of the last listing. */
+  #dueAt = 0;
+  #unpruned: ListedBackup | undefined;
   #failures = 0;
   #waitedMs = 0;
+  #queue: Promise<unknown> = Promise.resolve();
+  #wake: (() => void) | undefined;
 
-  constructor(options: ScheduleOptions) {
+  constructor(port: BackupPort, options: ScheduleOptions) {
+    this.#port = port;
     this.#options = options;
   }
 
-  /** Takes a backup if one is due. @returns the pause before the next call, in milliseconds. */
-  async step(port: BackupPort): Promise<number> {
-    try {
-      let pauseMs = this.#dueInMs(await port.list(), port.date());
-      if (pauseMs === 0 && !(await port.inTurn((turn) => this.#take(port, turn)))) pauseMs = POLL_MS;
-      else this.#options.onCurrent?.();
-      this.#failures = 0;
-      this.#waitedMs = 0;
-      return pauseMs;
-    } catch (error) {
-      if (!isExpected(error)) throw error;
-      if (hasCode(error, "cluster_unavailable") && (this.#waitedMs += POLL_MS) < PATIENCE_MS) return POLL_MS;
-      const { name, intervalMs, results, onFailure } = this.#options;
-      onFailure(error);
-      results.failed(port.date(), `${name} ${summarize(error)}; see its log`);
-      return Math.min(intervalMs, RETRY_MS * 2 ** this.#failures++);
+  /** Runs until the clock's `sleep` rejects. */
+  async run(): Promise<never> {
+    for (;;) await this.#pause(await this.#enqueue(() => this.#step()));
+  }
+
+  /** Implements `AgentApi.backUp`. A failure is only the caller's, because no backup may be due that would end it. */
+  async takeNow({ taken }: BackupRequest): Promise<ListedBackup> {
+    const { now, sleep } = this.#options.clock;
+    const take = async (turn: BackupTurn): Promise<ListedBackup> => {
+      const listed = await this.#port.list();
+      return listed.find(({ name }) => taken.includes(name)) ?? this.#save(turn, listed);
+    };
+    for (const startMs = now(); now() - startMs < REQUEST_PATIENCE_MS.turn; await sleep(POLL_MS)) {
+      try {
+        const backup = await this.#enqueue(() => this.#port.inTurn(take));
+        if (backup === undefined) continue;
+        // The next step prunes, and ends an earlier failure.
+        this.#wake?.();
+        return backup;
+      } catch (error) {
+        if (!hasCode(error, "cluster_unavailable") || now() - startMs > REQUEST_PATIENCE_MS.quorum)
+          throw error;
+      }
+    }
+    throw new EnvironmentError("backup_failed", "another member has been taking a backup for ten minutes", {
+      advice: "wait for it, or restart `quorate join` on the machine whose destination hangs",
+    });
+  }
+
+  /** A member has one folder for its snapshot, so it does one thing at a time. */
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  async #pause(ms: number): Promise<void> {
+    const { date, sleep } = this.#options.clock;
+    const until = date() + ms;
+    const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+    for (let leftMs = ms; leftMs > 0 && date() < until; leftMs -= CLOCK_CHECK_MS) {
+      const slept = sleep(Math.min(leftMs, CLOCK_CHECK_MS)).then(() => "slept");
+      if ((await Promise.race([slept, woken])) !== "slept") return;
     }
   }
 
-  async #take(port: BackupPort, turn: BackupTurn): Promise<void> {
+  /** Takes a backup if one is due. @returns the pause before the next call, in milliseconds. */
+  async #step(): Promise<number> {
+    const { clock, intervalMs, onCurrent, onFailure } = this.#options;
+    const port = this.#port;
+    try {
+      const isWaiting =
+        this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn)));
+      if (this.#unpruned !== undefined) await port.prune(this.#unpruned);
+      this.#unpruned = undefined;
+      this.#waitedMs = 0;
+      if (isWaiting) return POLL_MS;
+      this.#failures = 0;
+      onCurrent();
+      return Math.max(1, this.#dueAt - clock.date());
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      if (hasCode(error, "cluster_unavailable") && (this.#waitedMs += POLL_MS) < PATIENCE_MS) return POLL_MS;
+      onFailure(error);
+      // Old backups that cannot be removed must not delay the next one.
+      const dueInMs = this.#dueAt - clock.date();
+      return Math.min(dueInMs > 0 ? dueInMs : intervalMs, RETRY_MS * 2 ** this.#failures++);
+    }
+  }
+
+  async #takeIfDue(turn: BackupTurn): Promise<{ readonly saved?: ListedBackup }> {
     // The member that had the turn before may have taken this backup.
-    const listed = await port.list();
-    const time = port.date();
-    if (this.#dueInMs(listed, time) > 0) return;
+    const listed = await this.#port.list();
+    return this.#isDue(listed) ? { saved: await this.#save(turn, listed) } : {};
+  }
+
+  async #save(turn: BackupTurn, listed: readonly ListedBackup[]): Promise<ListedBackup> {
+    const time = this.#options.clock.date();
     const info = { ...(await turn.position()), time };
     const [newest = info] = listed;
-    // Retention would delete one history or the other, and a recovery would choose the listed one.
+    // Retention would delete this backup first, or a recovery would choose the listed one.
     if (newestFirst({ ...newest, time }, info) < 0)
       throw new RefusedError(
         "other_cluster",
@@ -85,26 +171,31 @@ export class BackupSchedule {
           `but this cluster has ${info.generation} and ${info.revision}`,
         { advice: "if this is the current cluster, move the old backups away" },
       );
-    await turn.save(info);
+    const stillListed = this.#failedTimes.filter((failed) => listed.some((each) => each.time === failed));
+    this.#failedTimes = [...stillListed, time];
+    const saved = await turn.save(info);
+    this.#failedTimes = [];
     this.#savedAt = time;
-    this.#options.results.succeeded(time);
+    this.#unpruned = saved;
+    this.#noteLastBackup(time);
+    return saved;
   }
 
-  #dueInMs(listed: readonly BackupInfo[], now: number): number {
-    const { clusterId, intervalMs, results } = this.#options;
-    const times = [
-      this.#savedAt,
-      ...listed.flatMap((each) => (each.clusterId === clusterId ? each.time : [])),
-    ];
+  #isDue(listed: readonly ListedBackup[]): boolean {
+    const { clusterId, clock } = this.#options;
+    const now = clock.date();
+    const own = listed.filter(
+      (each) => each.clusterId === clusterId && !this.#failedTimes.includes(each.time),
+    );
+    const times = [this.#savedAt, ...own.map(({ time }) => time)];
     // A member whose clock was far ahead must not stop the backups.
-    const last = Math.max(0, ...times.filter((time) => time <= now + CLOCK_SKEW_MAX_MS));
-    if (last > 0) results.succeeded(last);
-    return Math.max(0, last + intervalMs - now);
+    this.#noteLastBackup(Math.max(0, ...times.filter((time) => time <= now + CLOCK_SKEW_MAX_MS)));
+    return now >= this.#dueAt;
   }
-}
 
-/** Anybody with the token's URL reads the report, so it names no bucket, path or account. */
-function summarize(error: Error): string {
-  if (error instanceof BackupError) return `cannot ${error.action}`;
-  return hasCode(error, "other_cluster") ? "is behind the newest backup" : "cannot take a snapshot";
+  /** @param time 0 if there is none. */
+  #noteLastBackup(time: number): void {
+    this.#dueAt = time + this.#options.intervalMs;
+    this.#options.onLastBackup(time || undefined);
+  }
 }

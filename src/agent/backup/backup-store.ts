@@ -11,7 +11,7 @@ import { BackupError } from "./backup-error.ts";
 import type { BackupFormat } from "./backup-format.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
-import { selectExpired } from "./select-expired.ts";
+import { type RetentionFacts, selectExpired } from "./select-expired.ts";
 
 /** Only `bytes` is the destination's own claim. */
 export interface Backup extends BackupInfo, StoredFile {}
@@ -53,8 +53,15 @@ export class BackupStore {
     });
   }
 
-  /** Stores a backup, reads it back and finds it in the listing. Only then does it remove the expired ones. @returns the name. */
+  /** Adds a backup, and only then removes the expired ones. @returns the name. */
   async save(info: BackupInfo, plain: Chunks, keep: Retention): Promise<string> {
+    const { name } = await this.add(info, plain);
+    await this.prune(name, keep);
+    return name;
+  }
+
+  /** Stores a backup, reads it back and finds it in the listing. */
+  async add(info: BackupInfo, plain: Chunks): Promise<Backup> {
     const name = this.#format.nameOf(info);
     const [sent, stored] = [createHash("sha256"), createHash("sha256")];
     await this.#explained("store a backup", () =>
@@ -80,9 +87,17 @@ export class BackupStore {
             "a restore would not find it either, so check the prefix, and that the server lists new objects at once",
         },
       );
-    for (const old of selectExpired(all, saved, keep))
+    return saved;
+  }
+
+  /** Removes the backups that have expired. @param name The one that was just added. Nothing expires unless it is still there. */
+  async prune(name: string, keep: Retention, facts?: RetentionFacts): Promise<void> {
+    if (keep === "all") return;
+    const all = await this.#list(this.#format);
+    const saved = all.find((backup) => backup.name === name);
+    if (saved === undefined) return;
+    for (const old of selectExpired(all, saved, keep, facts))
       await this.#explained("remove an old backup", () => this.#destination.remove(old.name));
-    return name;
   }
 
   /**

@@ -7,16 +7,27 @@ const DAY_MS = 24 * HOUR_MS;
 const WEEK_MS = 7 * DAY_MS;
 /** Periods are in UTC, and are counted from the first Monday of 1970. */
 const MONDAY_MS = 4 * DAY_MS;
+/** Longer than the longest `--backup-interval`, so a cluster that still runs has stored a backup by then. */
+const SILENCE_MS = WEEK_MS + DAY_MS;
+
+/** What the cluster knows beyond the listing. */
+export interface RetentionFacts {
+  /** The clusters that it has replaced while a majority of their members was stopped, so that they cannot go on. */
+  readonly endedIds: readonly string[];
+  /** The backups that an unfinished restore needs. */
+  readonly heldNames: readonly string[];
+}
 
 /**
  * @param listed All of the token's backups in the destination.
  * @param saved The one among them that this machine has just taken. Its time stands for the present.
  * @returns the oldest first, so that an interrupted removal leaves the newer ones.
  */
-export function selectExpired<Backup extends BackupInfo>(
+export function selectExpired<Backup extends BackupInfo & { readonly name: string }>(
   listed: readonly Backup[],
   saved: Backup,
   retention: Retention,
+  { endedIds, heldNames }: RetentionFacts = { endedIds: [], heldNames: [] },
 ): Backup[] {
   if (retention === "all") return [];
   const {
@@ -25,9 +36,11 @@ export function selectExpired<Backup extends BackupInfo>(
     daily = 0,
     weekly = 0,
   } = typeof retention === "number" ? { last: retention } : retention;
-  const history = selectHistory(listed, saved).toSorted(newestFirst);
+  const { history, witnesses } = selectHistory(listed.toSorted(newestFirst), saved, endedIds);
   const kept = new Set([
     saved,
+    ...witnesses,
+    ...history.filter(({ name }) => heldNames.includes(name)),
     // Two machines that keep one backup would otherwise each remove the other's, and leave none.
     history[0],
     ...[saved, ...history.filter((backup) => backup !== saved)].slice(0, last),
@@ -38,15 +51,38 @@ export function selectExpired<Backup extends BackupInfo>(
   return history.filter((backup) => !kept.has(backup)).toReversed();
 }
 
-/** Returns the backups of this cluster, and of the clusters that had ended before it. Any other cluster may still run. */
-function selectHistory<Backup extends BackupInfo>(listed: readonly Backup[], saved: Backup): Backup[] {
-  const began = listed
-    .filter(({ clusterId }) => clusterId === saved.clusterId)
-    .reduce((earliest, { time }) => Math.min(earliest, time), saved.time);
-  const concurrent = listed.filter(({ generation, time }) => generation >= saved.generation || time > began);
-  const otherIds = new Set(concurrent.map(({ clusterId }) => clusterId));
-  otherIds.delete(saved.clusterId);
-  return listed.filter(({ clusterId }) => !otherIds.has(clusterId));
+/**
+ * Returns the backups of this cluster, and of the clusters that have ended before it. This cluster may be a copy whose
+ * original still runs, so an earlier one has ended only if that is proven, or if it has long stopped taking backups.
+ * @returns also this cluster's backups that show when it began, and since when the others are silent.
+ */
+function selectHistory<Backup extends BackupInfo>(
+  listed: readonly Backup[],
+  saved: Backup,
+  endedIds: readonly string[],
+): { history: readonly Backup[]; witnesses: readonly (Backup | undefined)[] } {
+  const byTime = listed.toSorted((a, b) => a.time - b.time);
+  const own = byTime.filter(({ clusterId }) => clusterId === saved.clusterId);
+  const lastOfEach = new Map(byTime.map((backup) => [backup.clusterId, backup]));
+  lastOfEach.delete(saved.clusterId);
+  const others = [...lastOfEach.values()];
+  const earlier = others.filter(({ generation }) => generation < saved.generation);
+  const findWitness = (last: Backup): Backup | undefined => own.find(({ time }) => time > last.time);
+  const hasEnded = (last: Backup): boolean => {
+    const witness = findWitness(last);
+    if (witness === undefined) return false;
+    if (endedIds.includes(last.clusterId) && witness === own[0]) return true;
+    // If there is a later cluster, the silent one may have become that.
+    return earlier.length === others.length && saved.time - witness.time > SILENCE_MS;
+  };
+  const open = earlier.filter((last) => !hasEnded(last));
+  // The past of a cluster that may still run is that cluster's to remove.
+  const past = earlier.filter((last) => open.every(({ generation }) => generation < last.generation));
+  const ids = new Set([saved, ...past].map(({ clusterId }) => clusterId));
+  return {
+    history: listed.filter(({ clusterId }) => ids.has(clusterId)),
+    witnesses: open.length === 0 ? [] : [own[0], ...open.map(findWitness)],
+  };
 }
 
 /**

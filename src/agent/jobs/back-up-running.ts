@@ -13,6 +13,7 @@ import type { AgentSettings } from "../member/agent-settings.ts";
 import { saveSnapshot } from "../member/data/save-snapshot.ts";
 import type { DatabaseScan } from "../member/data/scan-database.ts";
 import { ownConnector } from "../member/own-connector.ts";
+import type { ListedBackup } from "../rules/machine-status.ts";
 import { closing } from "../support/closing.ts";
 
 export interface RunningBackupInput extends StoreAccess {
@@ -27,8 +28,8 @@ export interface RunningBackupInput extends StoreAccess {
 /** The agent ends a job by killing it. */
 const NEVER = new AbortController().signal;
 
-/** @returns the backup's name. @throws BackupError */
-export async function backUpRunning(input: RunningBackupInput): Promise<string> {
+/** Removes no older backup. @throws BackupError */
+export async function backUpRunning(input: RunningBackupInput): Promise<ListedBackup> {
   const { info, settings, workFolder } = input;
   useNameServers(settings.nameServers);
   const file = join(workFolder, "snapshot.db");
@@ -38,7 +39,7 @@ export async function backUpRunning(input: RunningBackupInput): Promise<string> 
   const revision = Math.max(info.revision, snapshot.revision);
   const lastEntry = { term: info.lastEntry.term, index: snapshot.index };
   const store = await openStore(input);
-  return store.save({ ...info, revision, lastEntry }, fileChunks(file), settings.backup.keep);
+  return store.add({ ...info, revision, lastEntry }, fileChunks(file));
 }
 
 async function takeSnapshot(input: RunningBackupInput, file: string): Promise<DatabaseScan> {

@@ -6,6 +6,7 @@ export const JOBS = {
   listBackups: () => import("./read-backups.ts"),
   fetchBackup: () => import("./read-backups.ts"),
   backUpRunning: () => import("./back-up-running.ts"),
+  pruneBackups: () => import("./prune-backups.ts"),
   backUpStopped: () => import("./back-up-stopped.ts"),
 };
 

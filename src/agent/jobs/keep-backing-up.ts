@@ -1,14 +1,13 @@
-/** Runs `BackupSchedule` beside a member. The agent only holds the turn, and child processes do the rest. */
+/** Connects `BackupSchedule` to a real member and destination. The agent only holds the turn, and child processes do the rest. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupInfo } from "../backup/backup-info.ts";
-import type { BackupResults } from "../backup/backup-results.ts";
-import { type BackupPort, BackupSchedule, type BackupTurn } from "../backup/backup-schedule.ts";
+import type { BackupPort, BackupTurn } from "../backup/backup-schedule.ts";
 import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
 import type { StoreAccess } from "../backup/open-store.ts";
 import { readHead } from "../backup/read-head.ts";
@@ -16,6 +15,7 @@ import { takeTurn } from "../backup/take-turn.ts";
 import { agentFolder } from "../member/agent-folder.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { ownConnector } from "../member/own-connector.ts";
+import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { closing } from "../support/closing.ts";
 import { readTokenKey } from "../token/open-token.ts";
@@ -35,39 +35,22 @@ export async function keepBackingUp(
   settings: AgentSettings,
   context: AgentContext,
   identity: MemberIdentity,
-  results: BackupResults,
   signal: AbortSignal,
 ): Promise<void> {
   const port = new MemberBackups(settings, context, identity, signal);
   await port.removeSnapshot();
-  if (settings.backup.to === "") return;
-  const { machine } = context;
-  const schedule = new BackupSchedule({
-    name: settings.member.name,
-    clusterId: formatId(identity.clusterId),
-    intervalMs: settings.backup.intervalMs,
-    results,
-    onCurrent: () => context.setFault("backup", undefined),
-    onFailure: (error) => {
-      // The member's stop is not a failed backup.
-      signal.throwIfAborted();
-      machine.logger.warn("the backup failed; the member keeps running, and quorate keeps trying", { error });
-      context.setFault("backup", { code: "backup_failed", ...toProblem(error) });
-    },
-  });
-  const clock = machine.clock(signal);
-  for (;;) await clock.sleep(await schedule.step(port));
+  const { intervalMs } = settings.backup;
+  await context.backups.run(port, { clusterId: formatId(identity.clusterId), intervalMs }, signal);
 }
 
 class MemberBackups implements BackupPort {
-  readonly date = Date.now;
   readonly #settings: AgentSettings;
   readonly #context: AgentContext;
   readonly #identity: MemberIdentity;
   readonly #signal: AbortSignal;
   readonly #connect: () => Promise<MemberConnection>;
   readonly #workFolder: string;
-  #listing: { readonly backups: readonly BackupInfo[]; readonly untilMs: number } | undefined;
+  #listing: { readonly backups: readonly ListedBackup[]; readonly untilMs: number } | undefined;
 
   constructor(settings: AgentSettings, context: AgentContext, identity: MemberIdentity, signal: AbortSignal) {
     this.#settings = settings;
@@ -78,17 +61,17 @@ class MemberBackups implements BackupPort {
     this.#workFolder = join(agentFolder(settings.member.dataDir), "backup");
   }
 
-  async list(): Promise<readonly BackupInfo[]> {
+  async list(): Promise<readonly ListedBackup[]> {
     if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
       return this.#listing.backups;
-    const input = { ...this.#readAccess(), limit: LISTED_MAX };
+    const input = { ...this.#readAccess(), limit: LISTED_MAX, clusterId: formatId(this.#identity.clusterId) };
     const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
     const backups = await runBackupJob(step, this.#signal, (signal) => runJob("listBackups", input, signal));
     this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
     return backups;
   }
 
-  async inTurn(work: (turn: BackupTurn) => Promise<void>): Promise<boolean> {
+  async inTurn<T>(work: (turn: BackupTurn) => Promise<T>): Promise<T | undefined> {
     try {
       const generation = this.#context.generation();
       // A new cluster soon gets its first report.
@@ -100,15 +83,14 @@ class MemberBackups implements BackupPort {
       const member = await this.#connect();
       return await closing(member, this.#signal, async () => {
         const release = await takeTurn(member, this.#identity.clusterId);
-        if (release === undefined) return false;
+        if (release === undefined) return undefined;
         // The member that had the turn before may have added a backup.
         this.#listing = undefined;
         try {
-          await work({
+          return await work({
             position: () => this.#readPosition(member, generation),
             save: (info) => this.#save(info),
           });
-          return true;
         } finally {
           await release();
         }
@@ -116,6 +98,15 @@ class MemberBackups implements BackupPort {
     } catch (error) {
       throw explain(error);
     }
+  }
+
+  async prune(saved: ListedBackup): Promise<void> {
+    const { to: location, keep } = this.#settings.backup;
+    if (keep === "all") return;
+    const facts = await this.#context.backups.readRetentionFacts();
+    const input = { ...this.#readAccess(), saved: saved.name, keep, facts };
+    const step = { action: "remove an old backup", location, timeoutMs: LIST_TIMEOUT_MS };
+    await runBackupJob(step, this.#signal, (signal) => runJob("pruneBackups", input, signal));
   }
 
   removeSnapshot(): Promise<void> {
@@ -132,7 +123,7 @@ class MemberBackups implements BackupPort {
     };
   }
 
-  async #save(info: BackupInfo): Promise<void> {
+  async #save(info: BackupInfo): Promise<ListedBackup> {
     const { backup } = this.#settings;
     const input = {
       ...this.#readAccess(),
@@ -144,8 +135,11 @@ class MemberBackups implements BackupPort {
     const timeoutMs = Math.max(SAVE_TIMEOUT_MS, backup.intervalMs);
     const step = { action: "store a backup", location: backup.to, timeoutMs };
     try {
-      const name = await runBackupJob(step, this.#signal, (signal) => runJob("backUpRunning", input, signal));
-      this.#context.machine.logger.info("saved a backup", { to: backup.to, name });
+      const saved = await runBackupJob(step, this.#signal, (signal) =>
+        runJob("backUpRunning", input, signal),
+      );
+      this.#context.machine.logger.info("saved a backup", { to: backup.to, name: saved.name });
+      return saved;
     } finally {
       await this.removeSnapshot();
     }

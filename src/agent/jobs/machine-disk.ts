@@ -176,7 +176,7 @@ export class MachineDisk implements Disk {
   async backUpStopped(
     committed: Pick<ListedBackup, "generation" | "revision">,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string> {
     const input = {
       ...this.#readAccess(undefined),
       data: this.#own,
@@ -190,6 +190,7 @@ export class MachineDisk implements Disk {
       runJob("backUpStopped", input, limited, memoryMib),
     );
     this.#options.logger.info("saved a backup", { to: input.location, name });
+    return name;
   }
 
   async build(options: BuildOptions, signal: AbortSignal): Promise<readonly string[]> {

@@ -1,14 +1,22 @@
 /** The jobs that read a location of backups. They never write there, because it may be another cluster's. */
 import { rmSync } from "node:fs";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { selectRelevant } from "../backup/backup-schedule.ts";
 import { openStore, type StoreAccess } from "../backup/open-store.ts";
 import { checkSnapshot } from "../member/data/scan-database.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 
-/** Returns the newest `limit` backups, the newest first. @throws BackupError */
-export async function listBackups(input: StoreAccess & { readonly limit: number }): Promise<ListedBackup[]> {
+/**
+ * Returns the newest `limit` backups, the newest first. With a `clusterId`, they are those that its schedule depends on.
+ * @throws BackupError
+ */
+export async function listBackups(
+  input: StoreAccess & { readonly limit: number; readonly clusterId?: string },
+): Promise<ListedBackup[]> {
+  const { limit, clusterId } = input;
   const store = await openStore(input);
-  return (await store.list()).slice(0, input.limit);
+  const listed = await store.list();
+  return (clusterId === undefined ? listed : selectRelevant(listed, clusterId)).slice(0, limit);
 }
 
 /** Downloads a backup to `file`, and reads all its keys. @throws BackupError; RefusedError backup_damaged, backup_missing */

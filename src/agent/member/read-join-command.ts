@@ -1,6 +1,7 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
+import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
 import { flagsOf } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, valuesOf } from "#lib/flags/parse.ts";
@@ -58,6 +59,8 @@ export function readJoinCommand(
   const { secretFile } = values;
   const previousJoinUrl = environment[PREVIOUS_JOIN_URL_VARIABLE] || undefined;
   const hasPort = flags.given.has("agent-port") || etcd.agentFlags.has("agent-port");
+  const declinesBackups = values.backupTo === NO_BACKUPS;
+  const backupTo = declinesBackups ? "" : values.backupTo;
   const settings: AgentSettings = {
     member: toMemberSettings(config),
     credentials: toCredentials(values),
@@ -67,13 +70,14 @@ export function readJoinCommand(
       isSpare: values.discoveryFallback === "wait",
       isProxy: config.proxy !== "off",
       replaceAfterMs: values.replaceAfter,
-      takesBackups: values.backupTo !== "",
+      takesBackups: backupTo !== "",
+      declinesBackups,
       managesSpace: values.manageSpace,
       retention: config.v3.autoCompaction,
     },
     allowsLessProtection: values.allowLessProtection,
     agentPort: hasPort ? values.agentPort : undefined,
-    backup: { to: values.backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
+    backup: { to: backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
     token: { joinUrl, previousJoinUrl, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
     nameServers: config.nameServers,
   };

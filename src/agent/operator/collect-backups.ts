@@ -10,13 +10,19 @@ export interface CollectedBackups {
   readonly warnings: readonly string[];
 }
 
-/** @param survey The result of an inspection. @throws RefusedError or EnvironmentError if it shows no backup. */
-export function collectBackups({
-  machines,
-  failures,
-}: Pick<MachineSurvey, "machines" | "failures">): CollectedBackups {
+/**
+ * @param survey The result of an inspection.
+ * @param missed The addresses whose silence is worth a warning even though other machines have answered.
+ * @throws RefusedError or EnvironmentError if it shows no backup.
+ */
+export function collectBackups(
+  { machines, failures }: Pick<MachineSurvey, "machines" | "failures">,
+  missed: readonly string[],
+): CollectedBackups {
   const byName = new Map<string, CollectedBackups["backups"][number]>();
-  const warnings = [...failures].map(([address, { text }]) => `cannot ask the agent at ${address}: ${text}`);
+  const warnings = [...failures]
+    .filter(([address]) => machines.length === 0 || missed.includes(address))
+    .map(([address, { text }]) => `cannot ask the agent at ${address}: ${text}`);
   for (const { name, backups } of machines) {
     if (backups?.problem !== undefined) warnings.push(`${name} cannot list its backups: ${backups.problem}`);
     for (const backup of backups?.found ?? []) {

@@ -4,7 +4,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import type { Greeting } from "../rules/agent-state.ts";
 import type { Attempt } from "../rules/attempt.ts";
 import type { Contact } from "../rules/contact.ts";
-import type { MachineStatus } from "../rules/machine-status.ts";
+import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
 import type { BackupOrigin, RecoveryOrder } from "../rules/recovery-request.ts";
 
@@ -21,6 +21,13 @@ export interface AgentApi {
   freeze(attempt: Attempt): Promise<void>;
   /** Records the attempt durably, and drives it in the background. */
   recover(order: RecoveryOrder): Promise<void>;
+  /** Resolves once a backup with every earlier write has been read back and listed. A repeat only takes another one. */
+  backUp(request: BackupRequest): Promise<ListedBackup>;
+}
+
+export interface BackupRequest {
+  /** The backups that other machines have taken for the same command. If one is in this destination, it is the result. */
+  readonly taken: readonly string[];
 }
 
 export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {}

@@ -37,8 +37,11 @@ export interface Disk {
   ): Promise<readonly ListedBackup[] | undefined>;
   /** Downloads and checks a backup for `build`. The member may run. @throws RefusedError backup_damaged */
   fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void>;
-  /** Stores the stopped member's data in `--backup-to`, with every entry of its log. It removes no older backup. */
-  backUpStopped(committed: Pick<ListedBackup, "generation" | "revision">, signal: AbortSignal): Promise<void>;
+  /** Stores the stopped member's data in `--backup-to`, with every entry of its log. It removes no older backup. @returns the name. */
+  backUpStopped(
+    committed: Pick<ListedBackup, "generation" | "revision">,
+    signal: AbortSignal,
+  ): Promise<string>;
   /**
    * Durably stages the data of a new cluster beside the member's, which it does not change. The new data has every
    * entry of the source's log, committed or not. @returns the `leftIds` of the new data.

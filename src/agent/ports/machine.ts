@@ -36,6 +36,8 @@ export interface JoinPolicy {
   readonly isProxy: boolean;
   readonly replaceAfterMs: number;
   readonly takesBackups: boolean;
+  /** `--backup-to none` */
+  readonly declinesBackups: boolean;
   readonly managesSpace: boolean;
   /** The member's `--auto-compaction-retention`. Undefined if it keeps all of its history. */
   readonly retention: AutoCompaction | undefined;

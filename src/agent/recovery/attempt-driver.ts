@@ -10,6 +10,7 @@ import type { AgentApi } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
 import type { Attempt, AttemptStep } from "../rules/attempt.ts";
+import { holdBackup } from "../rules/backups/held-backups.ts";
 import { confirmPlan, createLineage } from "../rules/confirm-plan.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { GENERATION_REVISIONS } from "../rules/lineage.ts";
@@ -59,6 +60,7 @@ export class AttemptDriver {
       replaces,
       command: formatExactCommand(order),
       typedCommand: formatCommand(request),
+      backup: order.source.backup,
     };
   }
 
@@ -71,7 +73,9 @@ export class AttemptDriver {
         `${machine.contact.name} has restarted since the plan was made`,
         { advice: AGAIN },
       );
-    store.update((state) => recordAttempt(state, { ...this.attempt, isOwn: true }));
+    const attempt = { ...this.attempt, isOwn: true };
+    const now = machine.clock(new AbortController().signal).date();
+    store.update((state) => holdBackup(recordAttempt(state, attempt), attempt, now));
     this.#local.driving = { id: this.attempt.id, step: "check" };
   }
 
@@ -126,11 +130,12 @@ export class AttemptDriver {
       const { data } = plan.source.machine;
       // The log's last entries may never be committed. After an abort, their revision would make the cluster look rolled back.
       const committed = { generation: data?.generation ?? 1, revision: data?.contents?.revision ?? 0 };
-      await withAdvice(
+      const backup = await withAdvice(
         disk.backUpStopped(committed, signal),
         "cannot back up the present state",
         "repair that, or add --skip-backup, since every machine keeps its present data anyway",
       );
+      store.remember((state) => holdBackup(state, { backup, generation }, machine.clock(signal).date()));
     }
 
     this.#begin("build");

@@ -1,6 +1,7 @@
 /** The state that an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./attempt.ts";
+import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
 import { hasMoved } from "./decide-restart.ts";
 import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts";
@@ -30,6 +31,25 @@ export interface AgentState {
   readonly mayFence?: boolean | undefined;
   /** Set from the commit of this machine's attempt until the new cluster has had a leader. */
   readonly founding?: "install" | "start" | undefined;
+  /** It outlasts `--backup-to`, so that the machine can say that its backups have stopped. */
+  readonly backup?: RememberedBackups | undefined;
+  readonly heldBackups?: readonly HeldBackup[] | undefined;
+}
+
+/** The status holds only for the backups of this cluster, with this token's secret. */
+export interface RememberedBackups {
+  readonly clusterId: string;
+  readonly token: string;
+  readonly status: BackupStatus;
+}
+
+/** A backup that retention must keep for a restore. */
+export interface HeldBackup {
+  readonly name: string;
+  /** That of the attempt. A cluster with this generation or a higher one ends the need. */
+  readonly generation: number;
+  /** Milliseconds since 1970, by this machine's clock. */
+  readonly since: number;
 }
 
 /** The member as the agent last saw it. It has the other agents' ports, and it outlasts damage to the data. */

@@ -15,6 +15,8 @@ export interface Attempt {
   readonly command: string;
   /** The command that began it, such as `restore --time latest`. Never advise it. */
   readonly typedCommand?: string | undefined;
+  /** The name of the backup that it starts from. */
+  readonly backup?: string | undefined;
 }
 
 /** An attempt that a machine has recorded, and whose outcome it does not know. The machine is frozen meanwhile. */

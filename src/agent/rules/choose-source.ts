@@ -1,10 +1,11 @@
 /** Chooses the data from which the new cluster starts. Pure. */
 import type { Problem } from "#lib/errors.ts";
+import { findOriginal, MAY_BE_COPY } from "./backups/find-original.ts";
 import { listAgentAddresses } from "./contact.ts";
 import type { KnownCluster } from "./known-clusters.ts";
 import { hasLostWrites, isReplaced } from "./lineage.ts";
 import { comparePositions } from "./log-position.ts";
-import type { ListedBackup } from "./machine-status.ts";
+import { hasLeader, type ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
 import { formatCommand, formatTime, type RecoveryRequest, type SourceId } from "./recovery-request.ts";
 import {
@@ -29,6 +30,8 @@ export interface SourceOptions {
   readonly sources: readonly RecoverySource[];
   /** The source that the operator has accepted. It wins every tie. */
   readonly accepted: SourceId | undefined;
+  /** The cluster that the token follows. */
+  readonly reportedId?: string | undefined;
 }
 
 export function chooseSource({ from, time }: RecoveryCommand, options: SourceOptions): SourceChoice {
@@ -37,7 +40,7 @@ export function chooseSource({ from, time }: RecoveryCommand, options: SourceOpt
   if (time === undefined && from === undefined) return chooseNewest(options);
   const kept = sources.find((source) => isSameSource(source, accepted));
   if (kept !== undefined) return { type: "source", source: kept };
-  if (time !== undefined) return chooseBackup(time, sources);
+  if (time !== undefined) return chooseBackup(time, sources, options);
 
   const stored = sources.filter(({ data }) => data !== undefined);
   const named = stored.find((source) => nameSource(source, machines) === from);
@@ -61,7 +64,8 @@ export function nameSource(
   return data?.folder === undefined ? name : `${name}/${data.folder}`;
 }
 
-function chooseNewest({ machines, clusters, accepted }: SourceOptions): SourceChoice {
+function chooseNewest(options: SourceOptions): SourceChoice {
+  const { machines, clusters, accepted } = options;
   const [top, ...others] = clusters
     .toSorted((a, b) => b.generation - a.generation)
     .flatMap((cluster) => {
@@ -85,6 +89,8 @@ function chooseNewest({ machines, clusters, accepted }: SourceOptions): SourceCh
       [best, ...rivals],
       machines,
     );
+  const original = pickBackup("latest", listOriginals(best, options.sources.filter(isUsable), options));
+  if (original !== undefined) return describeConflict(MAY_BE_COPY, [original, best], machines);
   const retired = cluster.sources.find((source) => isRetired(source) && isNewer(source, best));
   if (retired !== undefined && !isComplete(best, cluster.sources))
     return describeConflict(
@@ -135,11 +141,14 @@ export function findRival(
   );
 }
 
-function chooseBackup(time: number | "latest", sources: readonly RecoverySource[]): SourceChoice {
-  const backups = sources.flatMap((source) =>
-    source.backup === undefined ? [] : [{ source, ...source.backup }],
-  );
-  if (backups.length === 0)
+function chooseBackup(
+  time: number | "latest",
+  sources: readonly RecoverySource[],
+  options: SourceOptions,
+): SourceChoice {
+  const { machines } = options;
+  const times = sources.flatMap(({ backup }) => backup?.time ?? []);
+  if (times.length === 0)
     return {
       type: "no-source",
       problem: "no machine that has answered finds an intact backup",
@@ -147,16 +156,56 @@ function chooseBackup(time: number | "latest", sources: readonly RecoverySource[
         "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
       commands: [],
     };
+  const best = pickBackup(time, sources);
+  if (best === undefined) {
+    const oldest = Math.min(...times);
+    return {
+      type: "no-source",
+      problem: "there is no backup from that time or earlier",
+      advice: `the oldest one is --time ${formatTime(oldest)}`,
+      commands: [{ time: oldest }],
+    };
+  }
+  const originals = listOriginals(best, sources, options);
+  const original = pickBackup(time, originals) ?? pickBackup("latest", originals);
+  if (original === undefined) return { type: "source", source: best };
+  // The operator has named the backup, for example after this very conflict.
+  const isNamed = ({ backup }: RecoverySource): boolean =>
+    time !== "latest" && formatTime(time) === formatTime(backup?.time ?? 0);
+  const named = [original, best].find(isNamed);
+  if (named !== undefined) return { type: "source", source: named };
+  if (!machines.some(({ member, data }) => hasLeader(member) && data?.clusterId === original.clusterId))
+    return describeConflict(MAY_BE_COPY, [original, best], machines);
+  // A cluster that serves goes back in its own history.
+  const rest = sources.filter(({ clusterId }) => clusterId !== best.clusterId);
+  return chooseBackup(time, rest, options);
+}
+
+function pickBackup(time: number | "latest", sources: readonly RecoverySource[]): RecoverySource | undefined {
+  const backups = sources.flatMap((source) =>
+    source.backup === undefined ? [] : [{ source, ...source.backup }],
+  );
   const byMachine = backups.toSorted((a, b) => compareMachines(a.source, b.source));
-  const best = findBackup(byMachine, time);
-  if (best !== undefined) return { type: "source", source: best.source };
-  const oldest = Math.min(...backups.map((each) => each.time));
-  return {
-    type: "no-source",
-    problem: "there is no backup from that time or earlier",
-    advice: `the oldest one is --time ${formatTime(oldest)}`,
-    commands: [{ time: oldest }],
-  };
+  return findBackup(byMachine, time)?.source;
+}
+
+/** If the source may be the backup of a copy, returns the backups of the cluster that was copied. */
+function listOriginals(
+  { backup }: RecoverySource,
+  sources: readonly RecoverySource[],
+  { machines, reportedId }: SourceOptions,
+): readonly RecoverySource[] {
+  const heldIds = machines.flatMap(({ data, lineage }) => [data?.clusterId, lineage?.clusterId]);
+  if (backup === undefined || heldIds.includes(backup.clusterId)) return [];
+  const listed = sources.flatMap((source) => source.backup ?? []);
+  // Until the original's next backup, the only sign is that neither its machines nor its token have moved on.
+  const isKnown = machines.some(({ lineage }) => isReplaced(lineage, backup.clusterId));
+  const unmoved = listed.find(
+    ({ clusterId, generation }) =>
+      generation < backup.generation && [...heldIds, reportedId].includes(clusterId),
+  );
+  const original = (isKnown ? undefined : unmoved) ?? findOriginal(backup, listed);
+  return sources.filter((source) => source.backup !== undefined && source.clusterId === original?.clusterId);
 }
 
 /** Returns the backup that a restore to `time` means. Of several equal ones, it returns the first. */

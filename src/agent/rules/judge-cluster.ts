@@ -1,5 +1,6 @@
 /** Says how a cluster is, from the answers of its machines. `quorate status` prints the result, and doctor adds to it. Pure. */
 import type { MachineSurvey } from "./machine-survey.ts";
+import { checkBackups } from "./status/check-backups.ts";
 import { checkCluster } from "./status/check-cluster.ts";
 import { checkMachine } from "./status/check-machine.ts";
 import { type TokenHints, viewCluster } from "./status/cluster-view.ts";
@@ -31,6 +32,7 @@ export function judgeCluster(survey: MachineSurvey, hints: TokenHints): ClusterV
     ...mistakes,
     ...checkCluster(view, hints),
     ...survey.machines.flatMap((machine) => checkMachine(machine, view)),
+    ...checkBackups(view, hints),
   ];
   const errors = found.filter(({ severity }) => severity === "error");
   const warnings = found.filter(({ severity }) => severity === "warning");

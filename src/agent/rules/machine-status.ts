@@ -3,8 +3,8 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
-import type { BackupStatus } from "../backup/backup-status.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
+import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
 import type { LogPosition } from "./log-position.ts";
@@ -44,6 +44,10 @@ export interface MachineStatus extends Contact {
   readonly backups?: BackupListing | undefined;
   /** Whether the machine has `--backup-to`. */
   readonly takesBackups: boolean;
+  /** Whether it has `--backup-to none`. */
+  readonly declinesBackups?: boolean | undefined;
+  /** The names of the backups that an unfinished restore needs. */
+  readonly heldBackups?: readonly string[] | undefined;
   /** Undefined unless backups are expected of this machine. `isBackupOverdue` judges it. */
   readonly backup?: BackupStatus | undefined;
   /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */

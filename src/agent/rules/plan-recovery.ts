@@ -102,7 +102,8 @@ function judge(
   const attempt = attempts.find(({ id }) => machines.some(({ driving }) => driving?.id === id));
   if (attempt !== undefined && order === undefined) return { type: "under-way", attempt };
 
-  const choice = chooseSource(request, { machines, clusters, sources, accepted: order?.source });
+  const reportedId = request.report?.clusterId;
+  const choice = chooseSource(request, { machines, clusters, sources, accepted: order?.source, reportedId });
   const chosen = choice.type === "source" ? choice.source : undefined;
   // Only a new cluster thaws a machine whose attempt has lost its driver, even if the others still have a quorum.
   const mayBeHealthy = request.time === undefined && attempts.length === 0;

@@ -1,5 +1,7 @@
 /** The state that the supervisor shares with the work that runs beside its member. */
 
+import type { BackupPort, ScheduleOptions } from "../backup/backup-schedule.ts";
+import type { RetentionFacts } from "../backup/select-expired.ts";
 import type { Machine } from "../ports/machine.ts";
 import type { AskAgent } from "../ports/network.ts";
 import type { Lineage } from "../rules/lineage.ts";
@@ -7,10 +9,21 @@ import type { MachineFault, MachineStatus } from "../rules/machine-status.ts";
 import type { TokenReader } from "../token/token-reader.ts";
 import type { AddressBook } from "./address-book.ts";
 
+/** `MachineBackups` implements and explains these methods. */
+export interface BackupKeeper {
+  run(
+    port: BackupPort,
+    options: Pick<ScheduleOptions, "clusterId" | "intervalMs">,
+    signal: AbortSignal,
+  ): Promise<void>;
+  readRetentionFacts(): Promise<RetentionFacts>;
+}
+
 export interface AgentContext {
   readonly machine: Machine;
   readonly token: TokenReader;
   readonly addresses: Pick<AddressBook, "withPort">;
+  readonly backups: BackupKeeper;
   /** For this machine's own member, it answers without the network. */
   readonly askAgent: AskAgent;
   /** The lineage of the member's cluster, if a recovery has founded that cluster. */

@@ -25,6 +25,7 @@ import { describeSecret } from "../rules/status/secret-status.ts";
 import type { TokenReader } from "../token/token-reader.ts";
 import { AddressBook } from "./address-book.ts";
 import type { AgentContext } from "./agent-context.ts";
+import { MachineBackups } from "./machine-backups.ts";
 import { StateStore } from "./state-store.ts";
 
 /** Beyond this number, the backups that were found damaged first are offered again. */
@@ -35,6 +36,7 @@ export class LocalMachine implements AgentContext {
   readonly token: TokenReader;
   readonly store: StateStore;
   readonly addresses: AddressBook;
+  readonly backups = new MachineBackups(this);
   activity: Activity = { type: "starting" };
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
@@ -244,7 +246,7 @@ export class LocalMachine implements AgentContext {
       attempts,
       aborted,
       driving: this.driving,
-      takesBackups: policy.takesBackups,
+      ...this.backups.describe(data?.clusterId, clock.date()),
       managesSpace: policy.managesSpace,
       secrets: [this.token, this.token.previous].flatMap((each) =>
         each ? describeSecret(each.name, each.report) : [],

@@ -2,7 +2,6 @@
 import { setMaxListeners } from "node:events";
 import type { ClusterView } from "#client/signed/next-report.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
-import type { BackupResults } from "../backup/backup-results.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { ownConnector } from "../member/own-connector.ts";
 import { readCluster } from "../member/read-cluster.ts";
@@ -16,7 +15,6 @@ type KeepBackingUp = (
   settings: AgentSettings,
   context: AgentContext,
   identity: MemberIdentity,
-  results: BackupResults,
   signal: AbortSignal,
 ) => Promise<void>;
 
@@ -28,7 +26,7 @@ export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBacking
       readCluster: createClusterReader(settings, signal),
       updatePeerUrls: (location, own) => updatePeerUrls(settings, context, location, own, signal),
       checkHealing: (location) => checkHealing(settings, context.askAgent, location, signal),
-      backUp: (identity, results) => keepBackingUp(settings, context, identity, results, signal),
+      backUp: (identity) => keepBackingUp(settings, context, identity, signal),
       openMaintenance: (identity) => openMaintenance(settings, identity, signal),
       random: Math.random,
     };

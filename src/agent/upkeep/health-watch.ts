@@ -6,15 +6,13 @@
 import { type ClusterView, type ReportContent, votersIn } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
 import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
-import {
-  type BackupState,
-  type Health,
-  type MemberHealth,
-  type ReportedMember,
-  sameMembers,
-} from "#wire/signed/messages.ts";
+import { type Health, type MemberHealth, type ReportedMember, sameMembers } from "#wire/signed/messages.ts";
 import { reportedText } from "#wire/signed/parse-message.ts";
-import type { BackupResults } from "../backup/backup-results.ts";
+import {
+  type BackupSummary,
+  type MemberBackups,
+  summarizeBackups,
+} from "../rules/backups/summarize-backups.ts";
 
 /** How often the members are checked, by the member that watches them. */
 const CHECK_MS = 6000;
@@ -34,13 +32,15 @@ export interface MemberCheck extends Omit<MemberHealth, "state"> {
   /** The first three come from its agent. Without that, `answers` and `down` say whether its peer port answers. */
   readonly result: "has-leader" | "no-leader" | "starting" | "answers" | "down";
   readonly agentPort?: number | undefined;
+  readonly backups?: MemberBackups | undefined;
 }
 
 export interface HealthPort {
   /** The IDs of this member and its cluster, in lower-case hex. */
   readonly id: string;
   readonly clusterId: string;
-  readonly backups: BackupResults;
+  /** Identifies the secret of the token that gets the reports. */
+  readonly secretId: string;
   readonly agentPort: () => number | undefined;
   readonly check: (members: readonly ReportedMember[]) => Promise<readonly MemberCheck[]>;
   readonly healingFault: () => Problem | undefined;
@@ -48,7 +48,7 @@ export interface HealthPort {
   readonly date: () => number;
 }
 
-type Findings = Pick<ReportContent, "members" | "health" | keyof BackupState>;
+type Findings = Pick<ReportContent, "members" | "health" | "lastBackup">;
 
 export class HealthWatch {
   readonly #port: HealthPort;
@@ -58,7 +58,7 @@ export class HealthWatch {
     | undefined;
   /** The result of the last `observe`, if this member watches the others. */
   #health: Health | undefined;
-  /** A member without a quorum that does not watch has nothing to say, not even about its backups. */
+  /** A member without a quorum that does not watch has nothing to say, not even about its port. */
   #isMuted = false;
   #quorumAt = 0;
   #busyUntil = 0;
@@ -82,7 +82,7 @@ export class HealthWatch {
       health?.hasQuorum && health.members.some((each) => each.id === id && each.state === "up");
     const watches =
       view.isLeader || health === undefined || health.by === id || (view.isOutage && isCountedOn);
-    this.#health = watches ? await this.#check(view, CHECK_MS) : undefined;
+    this.#health = watches ? await this.#check(view, last, CHECK_MS) : undefined;
     this.#isMuted = view.isOutage === true && !watches;
   }
 
@@ -106,22 +106,20 @@ export class HealthWatch {
   /** Whether this member knows something that matters and that `last` lacks, and may still report it. */
   hasNews(last: Findings): boolean {
     if (this.#isMuted) return false;
-    const { backups, date } = this.#port;
     const own = {
       members: this.#addPorts(last.members),
       health: this.#health ?? last.health,
-      ...backups.mergedWith(last, date()),
+      lastBackup: this.#summarizeBackups(last).lastBackup,
     };
     const known = listTroubles(last);
     const troubles = listTroubles(own);
     const used = (this.#busyUntil - this.#now) / REFILL_MS + 1;
     if (troubles.some((each) => !known.includes(each))) return used <= BURST.bad;
-    const backupAt = (state: BackupState): number => state.backupFailure?.time ?? state.lastBackup ?? 0;
     const hasChanged =
       troubles.length < known.length ||
       own.members.some(({ agentPort }, at) => agentPort !== last.members[at]?.agentPort) ||
       describeRoles(own.health) !== describeRoles(last.health) ||
-      backupAt(own) - backupAt(last) >= REPORT_INTERVAL_MS;
+      Math.abs((own.lastBackup ?? 0) - (last.lastBackup ?? 0)) >= REPORT_INTERVAL_MS;
     return hasChanged && used <= BURST.other;
   }
 
@@ -132,15 +130,22 @@ export class HealthWatch {
 
   /** Returns the fields of a report, from a check that has just been made. */
   async findings(view: ClusterView, last: Findings): Promise<Findings> {
-    const { backups, date } = this.#port;
-    this.#health = await this.#check(view, 1);
+    this.#health = await this.#check(view, last, 1);
     // Alarms need a quorum to change, and the last report may be the only record of them.
     const alarms = view.isOutage ? (last.health?.alarms ?? []) : this.#health.alarms;
     return {
       members: this.#addPorts(last.members),
       health: { ...this.#health, alarms },
-      ...backups.mergedWith(last, date()),
+      lastBackup: this.#summarizeBackups(last).lastBackup,
     };
+  }
+
+  #summarizeBackups(last: Findings | undefined, checks = this.#health && this.#last?.seen): BackupSummary {
+    const { secretId, date } = this.#port;
+    const lastBackup = last?.lastBackup;
+    if (checks === undefined) return { lastBackup, backupFault: undefined };
+    const members = checks.map(({ backups }) => backups);
+    return summarizeBackups(members, { secretId, lastBackup }, date());
   }
 
   /** Changes a port only on its agent's fresh word, so that reporters with different routes do not undo each other. */
@@ -154,7 +159,11 @@ export class HealthWatch {
     });
   }
 
-  async #check({ members, isOutage, leader, alarms = [] }: ClusterView, maxAgeMs: number): Promise<Health> {
+  async #check(
+    { members, isOutage, leader, alarms = [] }: ClusterView,
+    last: Findings | undefined,
+    maxAgeMs: number,
+  ): Promise<Health> {
     const { time, seen } = await this.#checkMembers(members, maxAgeMs);
     const fault = this.#port.healingFault();
     return {
@@ -163,11 +172,12 @@ export class HealthWatch {
       hasQuorum: !isOutage,
       leader,
       members: seen.map((check) => {
-        const { result, agentPort: _, ...facts } = check;
+        const { result, agentPort: _, backups: __, ...facts } = check;
         return { ...facts, state: toState(result, isOutage) };
       }),
       alarms,
       healingFault: fault && summarizeFault(fault),
+      backupFault: this.#summarizeBackups(last, seen).backupFault,
     };
   }
 
@@ -203,13 +213,13 @@ function summarizeFault({ problem, advice }: Problem): string {
 }
 
 /** Leaves out sizes and times, which change all the time. */
-function listTroubles({ health, backupFailure }: Findings): readonly string[] {
-  const { hasQuorum = true, members = [], alarms = [], healingFault } = health ?? {};
+function listTroubles({ health }: Findings): readonly string[] {
+  const { hasQuorum = true, members = [], alarms = [], healingFault, backupFault } = health ?? {};
   return [
     ...(hasQuorum ? alarms.map(({ member, type }) => `${member} ${type}`) : ["quorum"]),
     ...members.flatMap(({ id, state }) => (state === "up" ? [] : [`${id} ${state}`])),
     ...(healingFault === undefined ? [] : ["healing"]),
-    ...(backupFailure === undefined ? [] : ["backup"]),
+    ...(backupFault === undefined ? [] : [backupFault]),
   ];
 }
 

@@ -9,7 +9,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { BackupResults } from "../backup/backup-results.ts";
+import { abbreviateToken } from "#wire/signed/messages.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
@@ -42,7 +42,7 @@ export interface UpkeepPorts {
   updatePeerUrls(location: ClusterLocation, own: Member): Promise<void>;
   /** Makes one attempt. @throws the error that would stop a newcomer. */
   checkHealing(location: ClusterLocation): Promise<void>;
-  backUp(identity: MemberIdentity, results: BackupResults): Promise<void>;
+  backUp(identity: MemberIdentity): Promise<void>;
   openMaintenance(identity: MemberIdentity): Maintenance;
   /** From 0 up to 1. */
   random(): number;
@@ -50,7 +50,6 @@ export interface UpkeepPorts {
 
 interface ReportTarget {
   readonly token: AgentContext["token"];
-  readonly backups: BackupResults;
   readonly logger: Logger;
   readonly onFault: FaultListener;
 }
@@ -71,7 +70,6 @@ class UpkeepRun {
   readonly #ports: UpkeepPorts;
   readonly #signal: AbortSignal;
   readonly #clock: Clock;
-  readonly #backups = new BackupResults();
   #healingFault: Problem | undefined;
   #urlUpdate: Promise<void> | undefined;
 
@@ -96,7 +94,6 @@ class UpkeepRun {
         () =>
           this.#report(identity, {
             token,
-            backups: this.#backups,
             logger: machine.logger,
             onFault: this.#onReportFault,
           }),
@@ -107,8 +104,8 @@ class UpkeepRun {
         this.#updatePeerUrls(started),
         this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
         this.#retry("promote this member", () => this.#promote(started)),
+        this.#retry("take backups", () => ports.backUp(identity)),
         this.#retry("keep room in the database", () => this.#keepSpace(started)),
-        this.#retry("take backups", () => ports.backUp(identity, this.#backups)),
       ]);
     });
     await stopped;
@@ -252,23 +249,21 @@ class UpkeepRun {
         });
       isFailing = fault !== undefined;
     };
-    // The old secret cannot read the new backups, so its token does not claim them.
     await this.#report(identity, {
       token: token.previous,
-      backups: new BackupResults(),
       logger: silentLogger,
       onFault,
     });
   }
 
-  #report(identity: MemberIdentity, { token, backups, logger, onFault }: ReportTarget): Promise<never> {
+  #report(identity: MemberIdentity, { token, logger, onFault }: ReportTarget): Promise<never> {
     const { machine, lineage } = this.#context;
     const { date } = this.#clock;
     const checker = new MemberChecker(this.#context, identity.clusterId, this.#signal);
     const watch = new HealthWatch({
       id: formatId(identity.memberId),
       clusterId: formatId(identity.clusterId),
-      backups,
+      secretId: abbreviateToken(token.name),
       agentPort: () => machine.contact.agentPort,
       healingFault: () => this.#healingFault,
       check: (members) => checker.check(members),

@@ -1,9 +1,12 @@
-/** `quorate backup`: lists a cluster's backups, and decrypts them. */
+/** `quorate backup`: takes a cluster's backups, lists them, and decrypts them. */
 import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { backUpNow } from "#agent/operator/back-up-now.ts";
 import { collectBackups } from "#agent/operator/collect-backups.ts";
 import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { listAgentAddresses } from "#agent/rules/contact.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
+import { viewCluster } from "#agent/rules/status/cluster-view.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -17,6 +20,7 @@ import { type BackupKind, READ_FLAGS, readBackups } from "../support/read-backup
 
 const FLAGS = {
   Backups: {
+    now: withoutVariable(boolean("take a backup, and wait until it has been verified")),
     list: withoutVariable(boolean("list the backups, by asking the cluster's machines")),
     ...READ_FLAGS,
   },
@@ -25,10 +29,14 @@ const FLAGS = {
 
 type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 
-const HELP = `quorate backup: list and fetch a cluster's backups
+const HELP = `quorate backup: take, list and fetch a cluster's backups
 
-Usage: quorate backup --list
+Usage: quorate backup --now
+       quorate backup --list
        quorate backup --from DIR|S3URL [FILE]
+
+With --now, the members take a backup that has every write up to now, one for each destination that
+they have in --backup-to. It fails unless at least one backup has been read back and listed.
 
 With --list, it asks the cluster's machines for the backups that they have made with --backup-to.
 
@@ -47,16 +55,19 @@ const command = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
+    "# Take a backup before a risky change\nquorate backup --now",
     "# List a cluster's backups\nquorate backup --list",
     "# Turn the newest one into a snapshot for etcdutl\nquorate backup --from s3://backups/etcd snapshot.db",
   ],
   argumentsMax: 1,
   async run(values, [file]) {
-    const { from, list } = values;
+    const { from, list, now } = values;
+    if (now && (list || from !== "" || file !== undefined))
+      throw new UsageError("--now cannot be combined with --list, --from or FILE");
     if (list && file !== undefined) throw new UsageError("--list cannot be combined with FILE");
     if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
-    if (!list && from === "")
-      throw new UsageError("missing --list or --from", {
+    if (!now && !list && from === "")
+      throw new UsageError("missing --now, --list or --from", {
         advice: `a cluster takes its own backups with --backup-to; ${FOR_REGISTRY}`,
       });
     const lines = await (from === "" ? askMachines(values) : readBackups(describeKind(values), values, file));
@@ -82,17 +93,25 @@ function toCells({ time, bytes, generation, revision }: ListedBackup): readonly 
 async function askMachines(values: Values): Promise<string> {
   const { signal } = new AbortController();
   const agents = await openAgents(values, signal);
-  const { contacts, error }: Hints = agents.usesService ? await readHints(agents.token) : { contacts: [] };
+  const { contacts, report, error }: Hints = agents.usesService
+    ? await readHints(agents.token)
+    : { contacts: [] };
   if (error !== undefined) printNote(`warning: ${error.message}`);
   const survey = await findMachines({
     ...agents,
     contacts,
-    query: { reusesListing: false },
+    query: values.now ? undefined : { reusesListing: false },
     date: Date.now,
     signal,
   });
-  const { backups, warnings } = collectBackups(survey);
-  for (const warning of warnings) printNote(`warning: ${warning}`);
+  const view = viewCluster(survey, { report });
+  // A machine that once tried to join is still called for a while, but has no backups to miss.
+  const started = view.silent.filter(({ name, isLearner }) => name !== "" && !isLearner);
+  const missed = [...agents.addresses, ...started.flatMap(listAgentAddresses)];
+  const { backups, warnings } = values.now
+    ? await backUpNow(agents.network, view, signal)
+    : collectBackups(survey, missed);
+  for (const warning of warnings) printNote(`warning: ${printable(warning)}`);
   const rows = backups.map((each) => [...toCells(each), printable(each.machines.join(","))]);
   return alignColumns([[...HEADINGS, "MACHINES"], ...rows]).join("\n");
 }

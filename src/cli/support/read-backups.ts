@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import type { BackupFormat } from "#agent/backup/backup-format.ts";
 import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
+import { findOriginal, rejectCopy } from "#agent/rules/backups/find-original.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
@@ -48,6 +49,13 @@ export async function readBackups(
     throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}`, { advice });
   }
   if (file === undefined) return alignColumns([kind.headings, ...backups.map(kind.toCells)]).join("\n");
-  const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
+  const [newest] = backups;
+  if (newest !== undefined && time === "") rejectCopy(newest, all, "--time");
+  const original = newest && findOriginal(newest, all);
+  // Both clusters may have a backup from the same second.
+  const originals = backups.filter(({ clusterId }) => clusterId === original?.clusterId);
+  const taken = await store.fetch(originals.length > 0 ? originals : backups, file, (problem) =>
+    printNote(`warning: ${problem}`),
+  );
   return `Backup of ${formatTime(taken.time)} saved at ${file}`;
 }

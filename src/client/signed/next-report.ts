@@ -46,7 +46,7 @@ export function nextReport(
 ): ReportContent {
   const last = trustedReport(kept, shown);
   const { size, label, domain, clientPort, srvName } = last ?? settings;
-  const { generation = 1, resizedAt, lastBackup, backupFailure } = last ?? {};
+  const { generation = 1, resizedAt, lastBackup } = last ?? {};
   const sequences = [kept, shown].map((each) => (each?.generation === generation ? each.sequence : 0));
   const sequence = Math.max(...sequences) + 1;
   return {
@@ -66,7 +66,6 @@ export function nextReport(
     members: members.map((member) => keepAgentPort(member, last)),
     health: last?.clusterId === clusterId ? last.health : undefined,
     lastBackup,
-    backupFailure,
   };
 }
 

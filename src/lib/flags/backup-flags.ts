@@ -4,6 +4,9 @@ import { retentionFlag } from "./retention-flag.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 
+/** The value of `--backup-to` that switches backups off on purpose. */
+export const NO_BACKUPS = "none";
+
 /** A directory or `s3://BUCKET/PREFIX`. The default is empty. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
@@ -17,7 +20,9 @@ export function destinationFlag(help: string): Flag<string> {
 }
 
 export const BACKUP_FLAGS = {
-  "backup-to": destinationFlag("directory or s3://BUCKET/PREFIX for encrypted backups; needs a join URL"),
+  "backup-to": destinationFlag(
+    "directory or s3://BUCKET/PREFIX for encrypted backups, or none to stop them; needs a join URL",
+  ),
   "backup-interval": duration("time between backups", "1h", 1000, WEEK_MS),
   "backup-keep": retentionFlag("last=6,hourly=24,daily=14,weekly=9"),
 };

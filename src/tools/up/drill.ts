@@ -10,6 +10,7 @@ import { runBackupJob } from "#agent/jobs/run-backup-job.ts";
 import { runJob } from "#agent/jobs/run-job.ts";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
+import { rejectCopy } from "#agent/rules/backups/find-original.ts";
 import { findBackup } from "#agent/rules/choose-source.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
@@ -124,7 +125,11 @@ export class Drill extends CertificateAccess {
     const input = { ...this.#store, limit: Number.POSITIVE_INFINITY };
     const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
     const backup = findBackup(backups, this.#time);
-    if (backup !== undefined) return backup;
+    if (backup !== undefined) {
+      const isNamed = this.#time !== "latest" && formatTime(this.#time) === formatTime(backup.time);
+      if (!isNamed) rejectCopy(backup, backups, "--restore");
+      return backup;
+    }
     if (backups.length === 0)
       throw new RefusedError("backup_missing", `${location} has no backup of this cluster`, {
         advice: "check the location and the join URL",

@@ -147,7 +147,7 @@ export function conditionOf({ health, members }: Report, id: string): Condition 
 
 export type Condition = "leader" | "follower" | "learner" | "unknown" | Exclude<MemberHealth["state"], "up">;
 
-function* problemsOf({ health, members, size, backupFailure }: Report): Generator<HealthProblem> {
+function* problemsOf({ health, members, size }: Report): Generator<HealthProblem> {
   const nameOf = (id: string): string => members.find((each) => each.id === id)?.name || `member ${id}`;
   if (health?.hasQuorum === false)
     yield {
@@ -174,8 +174,7 @@ function* problemsOf({ health, members, size, backupFailure }: Report): Generato
     const text = `a certificate of ${nameOf(id)} ${leftMs < 0 ? "expired" : "expires"} at ${timeText(certificate.until)}`;
     yield { kind: "certificate", text };
   }
-  if (backupFailure !== undefined)
-    yield { kind: "backup", text: `the last backup failed: ${backupFailure.reason}` };
+  if (health?.backupFault !== undefined) yield { kind: "backup", text: health.backupFault };
   const vacancies = size - members.filter(({ isLearner }) => !isLearner).length;
   if (vacancies > 0) yield { kind: "vacancy", text: `waiting for ${plural(vacancies, "machine")} to join` };
 }

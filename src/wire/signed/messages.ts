@@ -112,18 +112,12 @@ export interface Health {
   readonly alarms: readonly ReportedAlarm[];
   /** Why a new machine with this member's settings could not replace a member. */
   readonly healingFault?: string | undefined;
-}
-
-/** The times are in milliseconds since 1970. */
-export interface BackupState {
-  /** When the newest good backup was taken. */
-  readonly lastBackup?: number | undefined;
-  /** Absent once a later backup has succeeded. */
-  readonly backupFailure?: { readonly time: number; readonly reason: string } | undefined;
+  /** Says on which members the backups have failed, are overdue or have been switched off. */
+  readonly backupFault?: string | undefined;
 }
 
 /** The state of a running cluster. A resize is a report with another size. */
-export interface Report extends Signed, TokenSettings, BackupState {
+export interface Report extends Signed, TokenSettings {
   readonly purpose: "report";
   /** Lower-case hex. */
   readonly clusterId: string;
@@ -138,6 +132,8 @@ export interface Report extends Signed, TokenSettings, BackupState {
   /** The token whose secret this one was made to replace, from `abbreviateToken`. Every later report repeats it. */
   readonly succeeds?: string | undefined;
   readonly members: readonly ReportedMember[];
+  /** When the newest good backup was taken, in milliseconds since 1970. */
+  readonly lastBackup?: number | undefined;
   /** Absent until a member of this cluster has reported. */
   readonly health?: Health | undefined;
 }

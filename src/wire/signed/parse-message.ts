@@ -67,6 +67,7 @@ const health = object<Health>({
   members: list(memberHealth, 0, MEMBERS_MAX),
   alarms: list(object({ member: id, type: text(/^[A-Z]{1,16}$/, "a word such as NOSPACE") }), 0, MEMBERS_MAX),
   healingFault: optional(printable),
+  backupFault: optional(printable),
 });
 
 const SIGNED = {
@@ -105,7 +106,6 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     members: reportedMembers,
     health: optional(health),
     lastBackup: optional(time),
-    backupFailure: optional(object({ time, reason: printable })),
   },
   deletion: SIGNED,
   announcement: {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type BackupInfo, NO_CLUSTER } from "#agent/backup/backup-info.ts";
-import { selectExpired } from "#agent/backup/select-expired.ts";
+import { type RetentionFacts, selectExpired } from "#agent/backup/select-expired.ts";
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 
@@ -10,17 +10,20 @@ const WEEK_HOURS = 7 * 24;
 const FIRST = { clusterId: "c1", generation: 1 };
 const SECOND = { clusterId: "c2", generation: 2 };
 
+type Backup = BackupInfo & { readonly name: string };
+
 class Bucket {
-  backups: BackupInfo[] = [];
+  backups: Backup[] = [];
+  facts: RetentionFacts = { endedIds: [], heldNames: [] };
   /** A Monday. */
   now = Date.UTC(2026, 0, 5, 9, 30);
   retention: Retention = BACKUP_FLAGS["backup-keep"].fallback;
   #revision = 0;
 
-  take(cluster = FIRST, time = this.now): BackupInfo {
-    const saved = { ...NO_CLUSTER, ...cluster, time, revision: ++this.#revision };
+  take(cluster = FIRST, time = this.now): Backup {
+    const saved = { ...NO_CLUSTER, ...cluster, time, revision: ++this.#revision, name: `b${this.#revision}` };
     const listed = [...this.backups, saved];
-    const expired = selectExpired(listed, saved, this.retention);
+    const expired = selectExpired(listed, saved, this.retention, this.facts);
     this.backups = listed.filter((backup) => !expired.includes(backup));
     return saved;
   }
@@ -31,6 +34,10 @@ class Bucket {
       this.take(cluster);
     }
     return this;
+  }
+
+  count({ clusterId }: typeof FIRST): number {
+    return this.backups.filter((backup) => backup.clusterId === clusterId).length;
   }
 
   /** In hours, the newest first. */
@@ -93,4 +100,36 @@ test("a copy leaves alone the backups of an original that still takes them", () 
   const bucket = new Bucket().run(5).run(1, SECOND).run(1);
   bucket.retention = 1;
   expect(bucket.run(1, SECOND).backups.filter(({ clusterId }) => clusterId === "c1")).toHaveLength(6);
+});
+
+test("a cluster that may be a copy removes its predecessor's backups only after eight days without a new one", () => {
+  const bucket = new Bucket().run(5);
+  bucket.retention = 1;
+  expect(bucket.run(8 * 24, SECOND).count(FIRST)).toBe(5);
+  expect(bucket.count(SECOND)).toBe(2);
+  expect(bucket.run(2, SECOND).backups).toHaveLength(1);
+});
+
+test("a copy never removes the past of an original that takes a backup once a week", () => {
+  const third = { clusterId: "c3", generation: 3 };
+  const bucket = new Bucket().run(2).run(1, SECOND);
+  for (let week = 0; week < 4; week++) {
+    bucket.retention = 1;
+    bucket.run(WEEK_HOURS, third).retention = "all";
+    bucket.take(SECOND, bucket.now + 1);
+  }
+  expect([bucket.count(FIRST), bucket.count(SECOND)]).toEqual([2, 5]);
+});
+
+test("a copy does not take an original that was restored for one that has ended", () => {
+  const bucket = new Bucket().run(5).run(1, SECOND).run(1, { clusterId: "c3", generation: 3 });
+  bucket.retention = 1;
+  expect(bucket.run(2 * WEEK_HOURS, SECOND).count(FIRST)).toBe(5);
+});
+
+test("the backups of a cluster that was stopped for a restore expire at once, unless they are held", () => {
+  const bucket = new Bucket().run(5);
+  bucket.retention = 1;
+  bucket.facts = { endedIds: [FIRST.clusterId], heldNames: ["b2"] };
+  expect(bucket.run(1, SECOND).backups.map(({ name }) => name)).toEqual(["b2", "b6"]);
 });

@@ -11,7 +11,18 @@ test("each backup is listed once with its machines, and whatever is missing from
     makeMachine(4, { backups: { found: [], damaged: [], problem: "access denied" } }),
   ];
   const [first, second] = machines.map(({ name }) => name);
-  expect(collectBackups({ machines, failures: new Map([["a:2384", REFUSED]]) })).toMatchObject({
+  expect(
+    collectBackups(
+      {
+        machines,
+        failures: new Map([
+          ["a:2384", REFUSED],
+          ["joiner:2384", REFUSED],
+        ]),
+      },
+      ["a:2384"],
+    ),
+  ).toMatchObject({
     backups: [
       { revision: 2, machines: [second] },
       { revision: 1, machines: [first, second] },

@@ -198,10 +198,37 @@ describe("a restore", () => {
   ] as const)("takes %s for the latest, whatever the clocks said", ([, latest]) => {
     const backups = [makeBackup(20, { time: NOW }), latest];
     for (const found of [backups, backups.toReversed()]) {
-      const machines = [makeMachine(1, listBackups(...found))];
+      const { clusterId, generation } = latest;
+      const machines = [makeSurvivor(1, { clusterId, generation }, listBackups(...found))];
       expect(choose(machines, { time: "latest" })).toBe(`m1 ${latest.name}`);
       expect(choose(machines, { time: NOW })).toBe("m1 backup-20");
     }
+  });
+
+  describe("with backups of a later cluster that no machine knows", () => {
+    const copy = makeBackup(5, { clusterId: "c2", generation: 2, time: NOW - 5000 });
+    const before = makeBackup(20, { time: NOW - 9000 });
+    const after = makeBackup(30, { time: NOW });
+
+    it.for<[string, Machines]>([
+      ["the earlier one has gone on", [makeMachine(1, listBackups(before, copy, after))]],
+      ["a machine still has the earlier one's data", [makeSurvivor(1, {}, listBackups(before, copy))]],
+    ])("lets the operator choose if %s", ([, machines]) => {
+      for (const time of ["latest", NOW - 2000] as const)
+        expect(decide(machines, { time })).toMatchObject({ type: "conflict" });
+      expect(choose(machines, { time: copy.time })).toBe(`m1 ${copy.name}`);
+      expect(choose(machines, { time: before.time })).toBe(`m1 ${before.name}`);
+    });
+
+    it("takes the earlier one's backup if that cluster serves", () => {
+      const machines = [serve(makeSurvivor(1, {}, listBackups(before, copy)))];
+      expect(choose(machines, { time: "latest" })).toBe(`m1 ${before.name}`);
+    });
+
+    it("takes the later one's backup if nothing speaks against it", () => {
+      const machines = [makeMachine(1, listBackups(before, copy))];
+      expect(choose(machines, { time: "latest" })).toBe(`m1 ${copy.name}`);
+    });
   });
 
   it.for<[string, Machines]>([

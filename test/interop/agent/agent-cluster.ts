@@ -20,6 +20,7 @@ type Start = Partial<MemberOptions> & {
   readonly name: string;
   readonly kind?: EtcdBinaries;
   readonly replaceAfter?: string;
+  readonly joinUrl?: string;
 };
 
 export class AgentCluster implements Operator {
@@ -70,8 +71,15 @@ export class AgentCluster implements Operator {
   }
 
   /** Pass an earlier member to start it again with its ports and its disk. */
-  start({ kind = this.#etcd, replaceAfter = "5m", flags = [], env, ...options }: Start): Promise<Member> {
-    return startMember(this.#lab, underJoin(kind, this.joinUrl, replaceAfter), {
+  start({
+    joinUrl = this.joinUrl,
+    kind = this.#etcd,
+    replaceAfter = "5m",
+    flags = [],
+    env,
+    ...options
+  }: Start): Promise<Member> {
+    return startMember(this.#lab, underJoin(kind, joinUrl, replaceAfter), {
       ...options,
       scheme: this.#authorities.length > 0 ? "https" : "http",
       flags: [...this.#memberFlags, ...flags],

@@ -82,11 +82,11 @@ test("a node's failed backup shows in the report without its path, and a full da
   });
   await node.program.says(/the backup failed.*ENOTDIR/);
   const report = () => reported(joinUrl, "a");
-  const { reason } = await eventually(
+  const reason = await eventually(
     "the report has the failure",
-    async () => (await report()).backupFailure,
+    async () => (await report()).health?.backupFault,
   );
-  expect(reason).toBe("a cannot list the backups; see its log");
+  expect(reason).toBe("the last backup failed on a");
 
   const { id } = (await report()).members[0] ?? {};
   const alarm = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: `${BigInt(`0x${id}`)}` });
@@ -94,8 +94,8 @@ test("a node's failed backup shows in the report without its path, and a full da
   rmSync(to);
   await node.program.says(SAVED);
   await eventually("the report has a backup, and no failure", async () => {
-    const { backupFailure, lastBackup } = await report();
-    return backupFailure === undefined ? lastBackup : undefined;
+    const { health, lastBackup } = await report();
+    return health?.backupFault === undefined ? lastBackup : undefined;
   });
   await node.program.stop("SIGTERM");
   expect(readdirSync(to)).toContainEqual(expect.stringMatching(/^cluster-.*-g1-r1-.*\.backup$/));

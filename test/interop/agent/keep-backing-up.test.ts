@@ -3,11 +3,13 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { BackupResults } from "#agent/backup/backup-results.ts";
 import { keepBackingUp } from "#agent/jobs/keep-backing-up.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
 import { credentialsIn } from "#agent/member/cluster-access.ts";
+import type { Machine } from "#agent/ports/machine.ts";
+import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
+import { MachineBackups } from "#agent/state/machine-backups.ts";
 import { clockUntil } from "#agent/support/clock-until.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
@@ -35,27 +37,28 @@ test("a member with users shows a failed backup until the next one is stored, wi
   } as AgentSettings;
 
   const stop = new AbortController();
-  const results = new BackupResults();
   const seen: unknown[] = [];
   const setFault: AgentContext["setFault"] = (_kind, fault) => {
     seen.push(fault?.problem);
     if (seen.length === 1) rmSync(backupTo);
     else stop.abort(new Error("stopped"));
   };
-  const published: string[] = [];
-  results.failed = (_time, reason) => void published.push(reason);
-  const agent = {
-    machine: { logger: silentLogger, clock: clockUntil },
+  const clock: Machine["clock"] = (signal) => ({ ...clockUntil(signal), date: Date.now });
+  const local = {
+    machine: { logger: silentLogger, clock, policy: { takesBackups: true } },
+    token: { name: KEY.token },
     generation: () => 3,
+    lineage: () => undefined,
     setFault,
   } as AgentContext;
+  const store = { current: EMPTY_STATE, remember: () => undefined };
+  const agent = { ...local, backups: new MachineBackups({ ...local, store }) };
   const { clusterId, nodeId: memberId } = readMetadata(join(dataDir, "member/wal"));
-  await expect(keepBackingUp(settings, agent, { clusterId, memberId }, results, stop.signal)).rejects.toThrow(
+  await expect(keepBackingUp(settings, agent, { clusterId, memberId }, stop.signal)).rejects.toThrow(
     "stopped",
   );
 
   expect(seen).toEqual([expect.stringContaining(`cannot list the backups: ${backupTo}`), undefined]);
-  expect(published).toEqual(["m cannot list the backups; see its log"]);
   const [backup] = (await openDisk({ dataDir, backupTo }).listBackups(undefined, RUNNING)) ?? [];
   expect(backup).toMatchObject({ generation: 3, revision: 2, lastEntry: { term: 2 } });
   expect(backup?.lastEntry.index).toBeGreaterThan(4);

@@ -6,6 +6,7 @@ import type { Attempt, OpenAttempt } from "#agent/rules/attempt.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import { EMPTY_LOG } from "#agent/rules/log-position.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { Data } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import { parseId, toMember } from "./etcd/log.ts";
@@ -139,6 +140,10 @@ export class Attacker implements AgentApi {
 
   recover(): Promise<void> {
     return Promise.resolve();
+  }
+
+  backUp(): ReturnType<AgentApi["backUp"]> {
+    return Promise.reject(new RefusedError("backup_failed", "anything (he says)"));
   }
 
   #forgeLineage(): Lineage {

@@ -1,12 +1,13 @@
-/** The backups in a shared bucket or beside each machine, and the real schedule that takes them. */
+/** The backups in a shared bucket or beside each machine, and the real schedule and retention that keep them. */
 import { BackupError } from "#agent/backup/backup-error.ts";
 import { type BackupInfo, newestFirst } from "#agent/backup/backup-info.ts";
-import type { BackupResults } from "#agent/backup/backup-results.ts";
-import { type BackupPort, BackupSchedule } from "#agent/backup/backup-schedule.ts";
+import { type BackupPort, selectRelevant } from "#agent/backup/backup-schedule.ts";
+import { selectExpired } from "#agent/backup/select-expired.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkBackup, checkBackupFailure } from "./checkers/backups-are-regular.ts";
+import { checkRemoval } from "./checkers/retention-is-safe.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
@@ -24,13 +25,13 @@ export function listVisible(host: Host): readonly Backup[] | undefined {
   return host.has("backupsHidden") ? host.backups?.slice(0, 1) : host.backups;
 }
 
-/** @throws BackupError */
+/** @returns the backup, which a crash may have kept from being stored. @throws BackupError */
 export function storeBackup(
   host: Host,
-  cluster: Cluster,
-  last: Entry,
+  write: (change: () => void) => void,
+  { cluster, last }: Pick<Backup, "cluster" | "last">,
   { generation, revision, time }: Pick<BackupInfo, "generation" | "revision" | "time">,
-): void {
+): ListedBackup {
   const { world } = host;
   if (host.has("bucketReadOnly") || world.strikes("failedUpload", 250))
     throw new BackupError("store a backup", "s3://private denies it");
@@ -44,26 +45,29 @@ export function storeBackup(
     lastEntry: { term, index },
     bytes: 35e6,
   };
-  host.backups?.push({ listed, cluster, last, isDamaged: false });
-  host.note(`backs up ${cluster.id} at ${generation}/${term}/${index}`);
-  world.states.add("backup taken");
+  write(() => {
+    host.backups?.push({ listed, cluster, last, isDamaged: false });
+    world.storedBackups.set(listed.name, last);
+    host.note(`backs up ${cluster.id} at ${generation}/${term}/${index}`);
+    world.states.add("backup taken");
+  });
+  return listed;
 }
 
 export async function keepBackingUp(
   host: Host,
   process: Process,
   context: AgentContext,
-  results: BackupResults,
   signal: AbortSignal,
 ): Promise<void> {
-  const { world, member, name } = host;
-  if (host.backups === undefined || member === undefined) return;
+  const { world, member } = host;
+  if (member === undefined) return;
   const { cluster } = member.data;
-  const { date, sleep } = process.clock(signal);
-  let hasFailed = false;
+  const { sleep } = process.clock(signal);
+  const listAll = (): ListedBackup[] =>
+    (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(newestFirst);
   const port: BackupPort = {
-    date,
-    list: () => Promise.resolve((listVisible(host) ?? []).map(({ listed }) => listed).toSorted(newestFirst)),
+    list: () => Promise.resolve(selectRelevant(listAll(), cluster.id)),
     async inTurn(work) {
       await sleep(world.random.between(1, 300));
       const generation = context.generation();
@@ -71,35 +75,41 @@ export async function keepBackingUp(
         throw new EnvironmentError("cluster_unavailable", "no leader");
       if (cluster.backupTurn?.isAlive) {
         world.states.add("backup turn contended");
-        return false;
+        return undefined;
       }
       cluster.backupTurn = process;
       const last = cluster.committed;
-      const save = async (info: BackupInfo): Promise<void> => {
-        checkBackup(host, info, listVisible(host) ?? []);
-        await sleep(world.random.between(100, 1000));
-        hasFailed = true;
-        host.writeDurably(process, () => storeBackup(host, cluster, last, info));
-        hasFailed = false;
+      const save = async (info: BackupInfo): Promise<ListedBackup> => {
+        const isRequested = (host.agent?.backupRequests.size ?? 0) > 0;
+        if (!isRequested) checkBackup(host, info, listVisible(host) ?? []);
+        do await sleep(world.random.between(100, 1000));
+        while (host.has("bucketHangs"));
+        try {
+          return storeBackup(host, (change) => host.writeDurably(process, change), { cluster, last }, info);
+        } catch (error) {
+          if (!isRequested) process.after(1, () => signal.aborted || checkBackupFailure(host, context));
+          throw error;
+        }
       };
       const position = { clusterId: cluster.id, generation, revision: last.revision, lastEntry: last };
-      await work({ position: () => Promise.resolve(position), save }).finally(
+      return work({ position: () => Promise.resolve(position), save }).finally(
         () => (cluster.backupTurn = undefined),
       );
-      return true;
+    },
+    async prune(saved) {
+      if (host.backupKeep === "all") return;
+      const facts = await context.backups.readRetentionFacts();
+      signal.throwIfAborted();
+      const listed = listAll();
+      if (!process.isAlive || !listed.includes(saved)) return;
+      for (const expired of selectExpired(listed, saved, host.backupKeep, facts)) {
+        if (host.has("bucketKeepsAll"))
+          throw new BackupError("remove an old backup", "s3://private denies it");
+        const at = host.backups?.findIndex((backup) => backup.listed === expired) ?? -1;
+        for (const removed of host.backups?.splice(at, 1) ?? []) checkRemoval(host, cluster, removed);
+      }
     },
   };
-  const schedule = new BackupSchedule({
-    name,
-    clusterId: cluster.id,
-    intervalMs: world.settings.backupIntervalMs,
-    results,
-    onFailure: ({ message }) => host.note(message),
-  });
-  for (;;) {
-    hasFailed = false;
-    const pauseMs = await schedule.step(port);
-    if (hasFailed) checkBackupFailure(host, results.mergedWith({}, date()));
-    await sleep(pauseMs);
-  }
+  const intervalMs = world.settings.backupIntervalMs;
+  await context.backups.run(port, { clusterId: cluster.id, intervalMs }, signal);
 }

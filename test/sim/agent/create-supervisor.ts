@@ -94,7 +94,7 @@ function createUpkeepPorts(
       }
     },
     checkHealing: () => Promise.resolve(),
-    backUp: (_, results) => keepBackingUp(host, process, context, results, signal),
+    backUp: () => keepBackingUp(host, process, context, signal),
     openMaintenance: () => openMaintenance(host, process, signal),
     random: () => world.random.below(1000) / 1000,
   };

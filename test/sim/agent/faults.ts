@@ -63,6 +63,7 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
       host.member.data.cluster.burstBytes += world.random.between(20_000, 120_000);
   },
   backupsHidden: suffer("backupsHidden"),
+  backupNow: ({ world }) => new Operator(world, "carol").backUpNow(),
   lightDamage: reboot((host) => host.damage("light")),
   deepDamage: reboot((host) => host.damage("deep")),
   logLost: reboot((host) => host.damage("log")),

@@ -5,6 +5,7 @@ import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import type { Supervisor } from "#agent/supervisor.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { isExpected } from "#lib/errors.ts";
+import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { Backup } from "./backups.ts";
 import { createSupervisor } from "./create-supervisor.ts";
@@ -27,6 +28,8 @@ export type Condition =
   | "buildFails"
   | "backupsHidden"
   | "bucketReadOnly"
+  | "bucketHangs"
+  | "bucketKeepsAll"
   | "proxied"
   | "noReporter";
 
@@ -34,7 +37,7 @@ export class Host implements Place {
   readonly world: World;
   readonly name: string;
   readonly agentPort: number;
-  readonly flags: { joinOnly: boolean; rejoin: boolean; isSpare: boolean };
+  readonly flags: { joinOnly: boolean; rejoin: boolean; isSpare: boolean; declinesBackups: boolean };
   readonly conditions = new Set<Condition>();
   /** The agent reads it at its start. The scheme of `url` plays no part. */
   protection: Protection = { peer: "derived", client: "derived" };
@@ -46,10 +49,18 @@ export class Host implements Place {
   volume = new Volume();
   /** The destination in `--backup-to`. */
   backups: Backup[] | undefined;
+  backupKeep: Retention;
   isOn = false;
   pausedUntilMs = 0;
   clockAheadMs = 0;
-  agent: { readonly process: Process; readonly api: Supervisor; readonly stop: AbortController } | undefined;
+  agent:
+    | {
+        readonly process: Process;
+        readonly api: Supervisor;
+        readonly stop: AbortController;
+        readonly backupRequests: Set<object>;
+      }
+    | undefined;
   member: EtcdMember | undefined;
   /** The error with which the agent last exited. */
   rejection: ErrorCode | undefined;
@@ -67,7 +78,8 @@ export class Host implements Place {
     this.world = world;
     this.name = name;
     this.agentPort = DEFAULT_AGENT_PORT + (hasOwnPorts ? world.random.below(3) : 0);
-    this.flags = { joinOnly: false, rejoin, isSpare };
+    this.flags = { joinOnly: false, rejoin, isSpare, declinesBackups: false };
+    this.backupKeep = world.settings.backupKeep;
     this.backups = { none: undefined, shared: world.bucket, local: [] }[backups];
     this.moveTo(name);
   }
@@ -161,7 +173,7 @@ export class Host implements Place {
       const api = createSupervisor(this, process);
       if (!process.isAlive) return;
       const stop = new AbortController();
-      this.agent = { process, api, stop };
+      this.agent = { process, api, stop, backupRequests: new Set() };
       const { type } = await api.run(stop.signal);
       if (type === "full") world.states.add("cluster full");
     } catch (error) {

@@ -1,5 +1,5 @@
 /** The routes between machines, and the calls at agents' ports. */
-import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
+import { type AgentApi, type BackupRequest, NoAnswerError } from "#agent/ports/agent-api.ts";
 import type { AgentNetwork, MemberNetwork } from "#agent/ports/network.ts";
 import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
 import { isExpected } from "#lib/errors.ts";
@@ -67,6 +67,7 @@ export class Network {
         callBack: (caller) => this.#call(process, address, signal, (api) => api.callBack(caller)),
         freeze: (attempt) => this.#call(process, address, signal, (api) => api.freeze(attempt)),
         recover: (order) => this.#call(process, address, signal, (api) => api.recover(order)),
+        backUp: (request) => this.#call(process, address, signal, (api) => this.#backUp(api, request)),
       }),
       probePeer: async (url) => {
         await this.#dial(process, [url]);
@@ -106,6 +107,17 @@ export class Network {
       openCluster: (location) =>
         attacker.openCluster(process, location, signal) ?? new ClusterClient(process, location, signal),
     };
+  }
+
+  async #backUp(api: AgentApi, request: BackupRequest): ReturnType<AgentApi["backUp"]> {
+    const host = this.#world.hosts.find(({ agent }) => agent?.api === api);
+    const requests = host?.agent?.backupRequests;
+    requests?.add(request);
+    try {
+      return await api.backUp(request);
+    } finally {
+      requests?.delete(request);
+    }
   }
 
   #isHeld(from: Place, url: string): boolean {

@@ -1,16 +1,22 @@
 /** A person at a laptop, who runs the real commands. */
 import { Departure } from "#agent/membership/departure.ts";
+import { backUpNow } from "#agent/operator/back-up-now.ts";
+import type { CollectedBackups } from "#agent/operator/collect-backups.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
-import { readHints } from "#agent/recovery/find-machines.ts";
+import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { FullPlan } from "#agent/rules/confirm-plan.ts";
+import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
+import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import type { RecoveryDecision } from "#agent/rules/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
 import type { SilentMember } from "#agent/rules/silent-members.ts";
+import { viewCluster } from "#agent/rules/status/cluster-view.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
+import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
@@ -124,6 +130,28 @@ export class Operator implements Place {
     return { output, error, decision };
   }
 
+  /** `quorate status`. With `machines`, it does not ask the service. */
+  async status(machines: readonly Host[] = []): Promise<ClusterVerdict> {
+    const process = new Process(this.#world, this);
+    const { survey, hints } = await this.#survey(process, machines);
+    process.kill();
+    return judgeCluster(survey, hints);
+  }
+
+  /** `quorate backup --now`. A failure leaves the result empty. */
+  async backUpNow(): Promise<CollectedBackups> {
+    const world = this.#world;
+    const check = watchRequest(world);
+    let result: CollectedBackups = { backups: [], warnings: [] };
+    await this.#run("backup --now", async (process) => {
+      const { survey, hints } = await this.#survey(process, []);
+      const { signal } = new AbortController();
+      result = await backUpNow(world.network.openAgents(process), viewCluster(survey, hints), signal);
+    });
+    for (const backup of result.backups) check(backup);
+    return result;
+  }
+
   /** `quorate leave`. With a machine, it asks that machine's agent instead of the service. */
   leave(name: string, { force = false, machine }: LeaveFlags = {}): Promise<CommandResult["error"]> {
     return this.#run(`leave ${name}${force ? " --force" : ""}`, async (process) => {
@@ -156,6 +184,22 @@ export class Operator implements Place {
     return this.#run("adopt", (process) =>
       adoptCluster({ token: this.#world.service.connect(process), readCluster }, { supersedes: true }),
     );
+  }
+
+  async #survey(
+    process: Process,
+    machines: readonly Host[],
+  ): Promise<{ survey: MachineSurvey; hints: Hints }> {
+    const { service, network } = this.#world;
+    const hints = machines.length === 0 ? await readHints(service.connect(process)) : { contacts: [] };
+    const survey = await findMachines({
+      network: network.openAgents(process),
+      addresses: machines.map(({ agentAddress }) => agentAddress),
+      contacts: hints.contacts,
+      date: process.clock().date,
+      signal: new AbortController().signal,
+    });
+    return { survey, hints };
   }
 
   #drawAttemptId(): string {

@@ -65,6 +65,7 @@ function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: 
     backups: random.pick(["none", "shared", "shared", "local"]),
     timeoutMs: random.pick([1000, 1000, 5000]),
     backupIntervalMs: 20_000,
+    backupKeep: random.pick(["all", 1, 3, { last: 1, hourly: 2 }]),
     quotaBytes: random.chance(300) ? 100_000 : undefined,
     rejoin: random.chance(800),
     isSpare: random.chance(700),

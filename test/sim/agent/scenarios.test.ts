@@ -120,9 +120,11 @@ describe("a recovery", () => {
   test(
     "leaves out the machines that a shrink has retired",
     story(
-      async ({ world, operator, m2, m3, lose, succeed, becomeHealthy }) => {
+      async ({ world, operator, m2, m3, lose, wait, succeed, becomeHealthy }) => {
         expect(await operator.resize(3)).toBeUndefined();
         await lose(m2, m3);
+        // The retired machines' agents take up to five seconds to restart.
+        await wait(3);
         await succeed(OTHERS);
         const { hosts } = await becomeHealthy();
         expect([...hosts].map(({ name }) => name).toSorted()).toEqual(["m1", "m6", "m7"]);
@@ -623,10 +625,12 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the build fails",
-    story(async ({ world, m1, moveAll, onFreeze, fail, succeed }) => {
+    story(async ({ world, m1, wait, moveAll, onFreeze, fail, succeed }) => {
       await moveAll();
       onFreeze(m1, () => m1.conditions.add("buildFails"));
       expect((await fail()).message).toContain("choose other data with `quorate recover --from`");
+      // The thawed machines announce their new addresses again.
+      await wait(10);
       await succeed({ from: "m2" });
       expect(world.clusters).toHaveLength(2);
     }),

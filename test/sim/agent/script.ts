@@ -17,6 +17,7 @@ const DEFAULTS: Settings = {
   replaceAfterMs: 15_000,
   backups: "shared",
   backupIntervalMs: 3_600_000,
+  backupKeep: "all",
   rejoin: true,
   isSpare: true,
   hasOwnPorts: false,

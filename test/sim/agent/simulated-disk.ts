@@ -143,12 +143,10 @@ export class SimulatedDisk implements Disk {
   async backUpStopped(
     committed: Pick<ListedBackup, "generation" | "revision">,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string> {
     await this.#work(signal, 1000);
-    const { cluster, last } = this.#readStopped(undefined);
-    this.#write(() =>
-      storeBackup(this.#host, cluster, last, { ...committed, time: this.#process.clock().date() }),
-    );
+    const info = { ...committed, time: this.#process.clock().date() };
+    return storeBackup(this.#host, (change) => this.#write(change), this.#readStopped(undefined), info).name;
   }
 
   async build(

@@ -1,6 +1,7 @@
 /** One signed token with its machines, in virtual time. A seed's faults and a test's script both act on it. */
 import { isReplaced } from "#agent/rules/lineage.ts";
 import { must } from "#lib/assert.ts";
+import type { Retention } from "#lib/flags/retention-flag.ts";
 import { TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
 import { Violation } from "../checkers/checker.ts";
 import { EventCounts } from "../coverage.ts";
@@ -14,6 +15,7 @@ import { checkFence } from "./checkers/replaced-stops.ts";
 import { AGENT_FAULTS, AGENT_STATES, type AgentState, type Fault } from "./coverage.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
+import type { Entry } from "./etcd/log.ts";
 import { Host } from "./host.ts";
 import { Network } from "./network.ts";
 import type { Recovery } from "./recovery.ts";
@@ -30,6 +32,7 @@ export interface Settings {
   readonly timeoutMs: number;
   readonly backups: "none" | "shared" | "local";
   readonly backupIntervalMs: number;
+  readonly backupKeep: Retention;
   /** With a quota, the agents manage the space. A member writes 2,000 bytes a second, and never compacts by itself. */
   readonly quotaBytes?: number | undefined;
   readonly rejoin: boolean;
@@ -59,6 +62,8 @@ export class World {
   /** By the attempt's ID. */
   readonly recoveries = new Map<string, Recovery>();
   readonly bucket: Backup[] = [];
+  /** The last entry of every backup that was ever stored, by its name. */
+  readonly storedBackups = new Map<string, Entry>();
   /** Every peer URL that a machine has had, and every member that has had a disk. */
   readonly urls = new Set<string>();
   readonly startedIds = new Set<string>();

@@ -48,8 +48,8 @@ test.for<[string, Report, string[]]>([
   ],
   [
     "a failed backup",
-    reportOf({}, { backupFailure: { time: NOW, reason: "disk full" } }),
-    ["the last backup failed: disk full"],
+    reportOf({ backupFault: "the last backup failed on m1" }),
+    ["the last backup failed on m1"],
   ],
   ["a vacancy", reportOf({}, { size: 5 }), ["waiting for 2 machines to join"]],
 ])("the problems of a cluster with %s are named, and survive the message's encoding", ([, report, texts]) => {
@@ -97,6 +97,7 @@ test.for<object>([
   { by: "\x1b[2J" },
   { alarms: [{ member: "a1", type: "<b>" }] },
   { healingFault: "a\nb" },
+  { backupFault: "a\nb" },
   { members: [{ id: "a1", state: "fine" }] },
   { members: [{ id: "a1", state: "up", version: "3.5 $(id)" }] },
   { members: [{ id: "a1", state: "up", certificate: { from: 0, until: 9e15 } }] },
@@ -111,7 +112,7 @@ test("the problems of a cluster have kinds, the worst first, and a learner does 
     members: certificate(-9, -1).members?.slice(0, 2) ?? [],
   };
   const members = [member(1), member(2), member(3, { isLearner: true })];
-  const report = reportOf(found, { members, backupFailure: { time: NOW, reason: "disk full" } });
+  const report = reportOf({ ...found, backupFault: "the last backup failed on m1" }, { members });
   const kinds = judgeHealth(report, NOW, NOW + SILENT_AFTER_MS).problems.map(({ kind }) => kind);
   expect(kinds).toEqual(["silent", "quorum", "alarm", "member", "certificate", "backup", "vacancy"]);
 });

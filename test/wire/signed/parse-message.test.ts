@@ -72,8 +72,8 @@ test("a rejection names the field's path, and stays short however large the valu
 test.for(["a\r\nb", "x".repeat(1000), "😀".repeat(200), "a\ud800b"])(
   "any error text can become a reason in a report (%#)",
   (text) => {
-    const backupFailure = { time: 1, reason: reportedText(text) };
-    expect(parse(report(1, 1, { backupFailure }))).toMatchObject({ backupFailure });
+    const found = { backupFault: reportedText(text) };
+    expect(parse(report(1, 1, { health: health(1, found) }))).toMatchObject({ health: found });
   },
 );
 

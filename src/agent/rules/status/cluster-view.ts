@@ -7,7 +7,7 @@ import { findSilentMembers, type SilentMember } from "../silent-members.ts";
 import type { SecretStatus } from "./secret-status.ts";
 
 export interface TokenHints {
-  readonly report?: Pick<Report, "clusterId" | "members" | "health"> | undefined;
+  readonly report?: Pick<Report, "clusterId" | "members" | "health" | "lastBackup"> | undefined;
   readonly size?: number | undefined;
   /** The command's own secrets, the current one first. */
   readonly secrets?: readonly SecretStatus[] | undefined;

@@ -24,6 +24,8 @@ const SEVERITIES = {
   "lost-writes": "error",
   "cannot-report": "error",
   "backup-failed": "error",
+  "backup-overdue": "error",
+  "backups-off": "error",
   "port-closed": "error",
   "other-secret": "error",
   "secret-missing": "error",

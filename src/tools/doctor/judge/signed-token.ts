@@ -39,7 +39,8 @@ const REMEDIES: Readonly<Record<Exclude<HealthProblem["kind"], "vacancy">, strin
   alarm: "see `quorate docs cluster/monitor`",
   member: "start that member, or boot a new machine with the same start command",
   certificate: "renew the certificate",
-  backup: "check --backup-to, and read the members' logs",
+  backup:
+    "run `quorate status` to see why; if you want no backups, start the members with `--backup-to none`",
 };
 
 export function judgeSignedToken(

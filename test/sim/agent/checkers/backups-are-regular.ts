@@ -1,32 +1,46 @@
-/** A destination gets one backup an interval, none from an old generation, and a failure shows without naming the bucket. */
+/** A destination gets one backup an interval, a failure shows, and a backup on request has every earlier write. */
 import type { BackupInfo } from "#agent/backup/backup-info.ts";
-import type { BackupState } from "#wire/signed/messages.ts";
+import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
 import type { Backup } from "../backups.ts";
+import { hasWrite } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
+import type { World } from "../world.ts";
 
 export function checkBackup({ world, name }: Host, info: BackupInfo, visible: readonly Backup[]): void {
-  for (const { listed } of visible) {
-    const isRepeat =
-      listed.clusterId === info.clusterId &&
-      Math.abs(info.time - listed.time) < world.settings.backupIntervalMs;
-    world.check(!isRepeat, "one-per-interval", `${name} repeats a backup`);
-    world.check(
-      info.generation >= listed.generation,
-      "old-cluster-stops",
-      `${name} backs up an old cluster after a newer one`,
-    );
-  }
-}
-
-export function checkBackupFailure({ world, name }: Host, { backupFailure }: BackupState): void {
+  const own = visible.filter(({ listed }) => listed.clusterId === info.clusterId);
   world.check(
-    backupFailure !== undefined || world.faults.counts.wrongClock > 0,
-    "failures-show",
-    `${name} does not report its failed backup`,
+    own.every(({ listed }) => Math.abs(info.time - listed.time) >= world.settings.backupIntervalMs),
+    "one-per-interval",
+    `${name} repeats a backup`,
   );
   world.check(
-    backupFailure?.reason.includes("private") !== true,
+    own.length > 0 || visible.every(({ listed }) => info.generation >= listed.generation),
+    "old-cluster-stops",
+    `${name} begins to back up an old cluster after a newer one`,
+  );
+}
+
+export function checkBackupFailure({ world, name }: Host, { getFault }: AgentContext): void {
+  world.check(getFault("backup") !== undefined, "failures-show", `${name} does not show its failed backup`);
+  world.check(
+    world.service.report?.health?.backupFault?.includes("private") !== true,
     "private-destination",
     "the report names the bucket",
   );
+}
+
+/** Call it when `quorate backup --now` starts, and its result with each backup that the command prints. */
+export function watchRequest(world: World): (backup: ListedBackup) => void {
+  const acknowledged = new Map(world.clusters.map(({ id, committed }) => [id, committed.write]));
+  return ({ name, clusterId }) => {
+    const last = world.storedBackups.get(name);
+    const write = acknowledged.get(clusterId);
+    world.check(
+      last !== undefined && (write === undefined || hasWrite(last, write)),
+      "requested-is-complete",
+      `${name} lacks a write from before the command`,
+    );
+    world.states.add("backup taken on request");
+  };
 }

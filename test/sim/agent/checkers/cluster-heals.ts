@@ -70,13 +70,17 @@ export function findIllness(world: World): string | undefined {
   if (clusterId !== cluster.id || !isListed) return "the token does not list the members";
   if (!health?.hasQuorum || health.members.some(({ state }) => state !== "up"))
     return "the token does not show the members as healthy";
-  // After a split, the other side's backups may be ahead, and the schedule then rightly stops.
-  const hasBackup = leader.host.backups?.some((backup) =>
-    backup.cluster === cluster
-      ? backup.listed.time > world.date - 2 * world.settings.backupIntervalMs
-      : !cluster.recovery?.order.replaces.includes(backup.cluster.id),
-  );
-  return hasBackup === false ? "the cluster takes no backups" : undefined;
+  const { backups } = leader.host;
+  if (backups === undefined) return undefined;
+  const own = backups.filter((backup) => backup.cluster === cluster);
+  // After a split, the other side's backups may be ahead, and the schedule then rightly does not begin.
+  const hasRival = backups.some((backup) => !cluster.recovery?.order.replaces.includes(backup.cluster.id));
+  if (own.length === 0 && hasRival) return undefined;
+  const isRecent = own.some(({ listed }) => listed.time > world.date - 2 * world.settings.backupIntervalMs);
+  if (!isRecent) return "the cluster takes no backups";
+  return health.backupFault?.includes(leader.host.name)
+    ? `the token says that ${health.backupFault}`
+    : undefined;
 }
 
 /** A machine that has left does not return to fetch a backup. */

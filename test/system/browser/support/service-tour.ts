@@ -139,10 +139,8 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   await post({ ...checked(now, 2, { members }), lastBackup: now - 3_600_000 });
   await page.reload();
   await take("service-healthy");
-  await post({
-    ...checked(now, 3, { ...down(2), alarms: [{ member: "a1", type: "NOSPACE" }] }),
-    backupFailure: { time: now, reason: "the bucket does not exist" },
-  });
+  const backupFault = "the last backup failed on m1";
+  await post(checked(now, 3, { ...down(2), alarms: [{ member: "a1", type: "NOSPACE" }], backupFault }));
   await page.reload();
   await take("service-degraded");
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { isBackupOverdue } from "#agent/backup/backup-status.ts";
+import { isBackupOverdue } from "#agent/rules/backups/backup-status.ts";
 
 const MINUTE_MS = 60_000;
 

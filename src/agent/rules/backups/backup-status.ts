@@ -25,3 +25,18 @@ export function isBackupOverdue({ backup, takesBackups, time }: MachineBackups):
   const graceMs = Math.min(Math.max(backup.intervalMs, GRACE_MS.min), GRACE_MS.max);
   return !takesBackups || time > backup.dueAt + graceMs;
 }
+
+/**
+ * Only a newer backup ends a delay, so neither a restart nor a change of the destination does.
+ * @param lastAt From a listing, or from the backup that this machine has just taken.
+ */
+export function updateBackupStatus(
+  before: BackupStatus | undefined,
+  { lastAt, intervalMs }: Omit<BackupStatus, "dueAt">,
+  now: number,
+): BackupStatus {
+  const isNew = before === undefined || (lastAt ?? 0) > (before.lastAt ?? 0);
+  // A backup that takes longer than the interval is already that old when it appears.
+  const earliest = isNew ? now : Math.min(before.dueAt, now);
+  return { lastAt, dueAt: Math.max(earliest, lastAt === undefined ? 0 : lastAt + intervalMs), intervalMs };
+}

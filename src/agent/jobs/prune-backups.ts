@@ -1,0 +1,17 @@
+/** The job that removes a cluster's expired backups. */
+import type { Retention } from "#lib/flags/retention-flag.ts";
+import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import type { RetentionFacts } from "../backup/select-expired.ts";
+
+export interface PruneInput extends StoreAccess {
+  /** The name of the backup that this member has just taken. */
+  readonly saved: string;
+  readonly keep: Retention;
+  readonly facts: RetentionFacts;
+}
+
+/** @throws BackupError */
+export async function pruneBackups(input: PruneInput): Promise<void> {
+  const store = await openStore(input);
+  await store.prune(input.saved, input.keep, input.facts);
+}

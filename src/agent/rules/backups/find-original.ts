@@ -1,0 +1,35 @@
+/** Notices that a backup may be a copy's, such as one that was restored for a rehearsal with the same join URL. Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import type { ListedBackup } from "../machine-status.ts";
+import { formatTime } from "../recovery-request.ts";
+
+export const MAY_BE_COPY =
+  "two clusters have stored backups here, and the later one may only be a copy, as after a rehearsal with this join URL";
+
+/**
+ * A copy has a higher generation, exactly as a successor has. But a cluster that was really replaced takes no more backups.
+ * @returns the newest backup of an earlier cluster that has gone on after this backup's cluster began.
+ */
+export function findOriginal(
+  { clusterId, generation }: ListedBackup,
+  listed: readonly ListedBackup[],
+): ListedBackup | undefined {
+  const began = listed
+    .filter((each) => each.clusterId === clusterId)
+    .reduce((earliest, { time }) => Math.min(earliest, time), Number.POSITIVE_INFINITY);
+  return listed
+    .filter((each) => each.clusterId !== clusterId && each.generation <= generation && each.time > began)
+    .toSorted((a, b) => b.generation - a.generation || b.time - a.time)[0];
+}
+
+/** For a command that has only the listing. @param flag Takes a backup's time. @throws RefusedError other_cluster */
+export function rejectCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
+  const original = findOriginal(backup, listed);
+  if (original === undefined) return;
+  const choices = [original, backup].map(
+    ({ time, generation }) => `${flag} ${formatTime(time)} for generation ${generation}`,
+  );
+  throw new RefusedError("other_cluster", MAY_BE_COPY, {
+    advice: `choose with ${choices.join(", or ")}; or delete the other cluster's backups, whose names have its generation after "-g"`,
+  });
+}

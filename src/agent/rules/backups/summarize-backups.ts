@@ -1,0 +1,85 @@
+/** Turns the members' own words about their backups into the two facts that a report has. Pure. */
+import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { reportedText } from "#wire/signed/parse-message.ts";
+import type { MachineStatus } from "../machine-status.ts";
+import { isBackupOverdue } from "./backup-status.ts";
+
+/** `dropped`: the machine has lost its `--backup-to`. `unset`: it never had one. `declined`: it has `--backup-to none`. */
+export type BackupCondition = "current" | "failed" | "overdue" | "dropped" | "unset" | "declined";
+
+export interface MemberBackups {
+  readonly name: string;
+  readonly condition: BackupCondition;
+  readonly lastAt: number | undefined;
+  /** The ID of the secret that encrypts them. */
+  readonly secretId: string | undefined;
+}
+
+export interface BackupSummary {
+  readonly lastBackup: number | undefined;
+  /** Anybody with the token's URL reads it, so it names only members. */
+  readonly backupFault: string | undefined;
+}
+
+/** The worst comes first. */
+const FAULTS = [
+  { condition: "overdue", phrase: "the backups are overdue on" },
+  { condition: "dropped", phrase: "the backups have been switched off on" },
+  { condition: "failed", phrase: "the last backup failed on" },
+] as const;
+
+export function describeBackups(machine: MachineStatus): MemberBackups {
+  const { name, backup, secrets } = machine;
+  return { name, condition: nameCondition(machine), lastAt: backup?.lastAt, secretId: secrets?.[0]?.id };
+}
+
+function nameCondition(machine: MachineStatus): BackupCondition {
+  if (machine.declinesBackups) return "declined";
+  if (isBackupOverdue(machine)) return machine.takesBackups ? "overdue" : "dropped";
+  if (!machine.takesBackups) return "unset";
+  return machine.faults.some(({ kind }) => kind === "backup") ? "failed" : "current";
+}
+
+/**
+ * Whether the backups have ended because every machine that took them was replaced by one without `--backup-to`.
+ * @param members Undefined for a member whose agent has not answered.
+ */
+export function areBackupsForgotten(
+  members: readonly (MemberBackups | undefined)[],
+  lastBackup: number | undefined,
+): boolean {
+  return (
+    lastBackup !== undefined && members.length > 0 && members.every((each) => each?.condition === "unset")
+  );
+}
+
+/**
+ * @param members Undefined for a member whose agent has not answered.
+ * @param token Its secret's ID, and the time of the last backup in its last report.
+ */
+export function summarizeBackups(
+  members: readonly (MemberBackups | undefined)[],
+  token: { readonly secretId: string; readonly lastBackup: number | undefined },
+  now: number,
+): BackupSummary {
+  const listNames = (wanted: BackupCondition): readonly string[] =>
+    members.flatMap((each) => (each?.condition === wanted ? [each.name] : []));
+  const declined = listNames("declined").length;
+  if (declined > 0 && declined + listNames("unset").length === members.length)
+    return { lastBackup: undefined, backupFault: undefined };
+
+  // One secret cannot read another's backups, so its token does not claim them.
+  const taken = members.map((each) => (each?.secretId === token.secretId ? each.lastAt : undefined));
+  // A clock that was far ahead must not hide all later backups.
+  const reported = (token.lastBackup ?? 0) <= now + CLOCK_SKEW_MAX_MS ? token.lastBackup : undefined;
+  const newest = Math.max(reported ?? 0, ...taken.map((time) => Math.floor(time ?? 0)));
+  const lastBackup = newest || token.lastBackup;
+
+  const worst = FAULTS.find(({ condition }) => listNames(condition).length > 0);
+  if (worst !== undefined) {
+    const names = listNames(worst.condition).toSorted().join(", ");
+    return { lastBackup, backupFault: reportedText(`${worst.phrase} ${names}`) };
+  }
+  const isForgotten = areBackupsForgotten(members, lastBackup);
+  return { lastBackup, backupFault: isForgotten ? "no member takes backups any more" : undefined };
+}

@@ -1,0 +1,41 @@
+/** The findings about backups that are not being taken. A failed attempt is one of a machine's faults. Pure. */
+import { areBackupsForgotten, describeBackups } from "../backups/summarize-backups.ts";
+import type { AnsweringMachine } from "../machine-survey.ts";
+import { formatTime } from "../recovery-request.ts";
+import { type ClusterView, findMembership, type TokenHints } from "./cluster-view.ts";
+import { createFinding, type StatusFinding } from "./status-finding.ts";
+
+const SWITCH_ON =
+  "restart `quorate join` with --backup-to and its destination; if you want no backups, use `--backup-to none`";
+
+/** The machines speak for themselves, so the service can hide only that all of them are new. */
+export function checkBackups(view: ClusterView, { report }: TokenHints): readonly StatusFinding[] {
+  // The finding about the quorum already explains why there are no backups.
+  if (view.serving === undefined) return [];
+  const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
+  const answers = [...members.map(describeBackups), ...view.silent.map(() => undefined)];
+  if (areBackupsForgotten(answers, report?.lastBackup)) {
+    const problem = `no member has taken a backup since ${formatTime(report?.lastBackup ?? 0)}, because none has --backup-to`;
+    return [createFinding("backups-off", problem, SWITCH_ON)];
+  }
+  return members.flatMap((machine) => {
+    const finding = checkMember(machine);
+    return finding === undefined ? [] : [{ ...finding, machine: machine.name }];
+  });
+}
+
+function checkMember(machine: AnsweringMachine): StatusFinding | undefined {
+  const { name, condition, lastAt } = describeBackups(machine);
+  if (condition === "dropped")
+    return createFinding("backups-off", `${name} had --backup-to, but was restarted without it`, SWITCH_ON);
+  if (condition !== "overdue") return undefined;
+  const last = lastAt === undefined ? "it has found none yet" : `its last one is from ${formatTime(lastAt)}`;
+  const hasFailed = machine.faults.some(({ kind }) => kind === "backup");
+  return createFinding(
+    "backup-overdue",
+    `the backups of ${name} are overdue: ${last}`,
+    hasFailed
+      ? "repair the failure, and then run `quorate backup --now`"
+      : "a backup is slow or hangs, so check the destination; restarting `quorate join` abandons that backup",
+  );
+}
