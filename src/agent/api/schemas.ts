@@ -296,6 +296,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   managesSpace: v.optional(v.boolean()),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
+  programVersion: v.optional(v.object({ own: NAME, newest: v.optional(NAME) })),
   freeBytes: COUNT,
   freeWalBytes: v.optional(COUNT),
   time: TIME,

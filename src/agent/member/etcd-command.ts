@@ -300,7 +300,8 @@ function splitArguments(argv: readonly string[]): readonly Argument[] {
     const [, name = "", inline] = /^--?([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
     const flag = Object.hasOwn(WRAPPED_FLAGS, name) ? WRAPPED_FLAGS[name] : undefined;
     const next = unread.splice(0, flag === undefined || isSwitch(flag) || inline !== undefined ? 0 : 1);
-    const implied = flag !== undefined && isSwitch(flag) ? "true" : "";
+    const isOn = flag === undefined ? name === "next-cluster-version-compatible" : isSwitch(flag);
+    const implied = isOn ? "true" : "";
     all.push({ name, value: inline ?? next[0] ?? implied, words: [word, ...next] });
   }
   return all;

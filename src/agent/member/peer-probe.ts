@@ -1,7 +1,7 @@
 /** The requests that a joining machine sends to single members. None of them carries a password. */
 import { once } from "node:events";
 import type { Member } from "#etcd/members/member.ts";
-import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
+import { getDowngradeEnabled, getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 import { dial } from "#wire/client/dial.ts";
@@ -12,6 +12,7 @@ import type { AskAgent } from "../ports/network.ts";
 import type { Failure } from "../rules/explain-failure.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/peer-traffic.ts";
+import { type ClusterVersions, parseMinor } from "../rules/turnover/check-version.ts";
 import { clockUntil } from "../support/clock-until.ts";
 import { skipSilentAgents } from "../support/skip-silent-agents.ts";
 import { classifyPeerFailure } from "./classify-failure.ts";
@@ -96,9 +97,19 @@ export class PeerProbe {
       : found.shown.refusal !== undefined;
   }
 
-  async predatesLearners({ peerUrls: [url = ""] }: Member): Promise<boolean> {
-    const version = await getVersion(url, this.#options).catch(() => undefined);
-    return /^3\.[0-3]\./.test(version?.server ?? "");
+  async versions(voters: readonly Member[]): Promise<ClusterVersions> {
+    const ask = async (url: string) => {
+      const { server, cluster, isNode } = await getVersion(url, this.#options);
+      // A downgrade begins by lowering the cluster version, so other members are spared the question.
+      const isAhead = (parseMinor(server) ?? 0) > (parseMinor(cluster) ?? Number.POSITIVE_INFINITY);
+      const isDowngrading = isAhead && (await getDowngradeEnabled(url, this.#options).catch(() => false));
+      return { server, cluster, isNode, isDowngrading };
+    };
+    const asked = voters.map(({ peerUrls }) =>
+      Promise.any(peerUrls.filter(this.#access.allowsPeer).map(ask)).catch(() => undefined),
+    );
+    const answers = (await Promise.all(asked)).filter((answer) => answer !== undefined);
+    return { voters: answers, isDowngrading: answers.some(({ isDowngrading }) => isDowngrading) };
   }
 
   /** By member ID. A member whose counters cannot be read is absent. */

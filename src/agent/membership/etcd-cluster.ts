@@ -8,6 +8,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import type { ClusterLocation, OpenCluster } from "../ports/network.ts";
+import { votersOf } from "../rules/decide-join.ts";
 import { LEFT_KEY } from "../rules/join-record.ts";
 import type { Admission, JoinLock, Survey } from "../rules/survey.ts";
 import { MemberLink } from "./member-link.ts";
@@ -45,8 +46,8 @@ export class EtcdCluster implements OpenCluster {
     const agreeing = members.filter((_, at) =>
       reach[at]?.views.some((view) => isSame(view.members, members)),
     );
-    const [areOld, counted] = await Promise.all([
-      Promise.all(agreeing.map((member) => probe.predatesLearners(member))),
+    const [versions, counted] = await Promise.all([
+      probe.versions(votersOf({ members: agreeing })),
       probe.traffic(agreeing),
     ]);
     // A member's own claim to lead is not enough.
@@ -59,7 +60,8 @@ export class EtcdCluster implements OpenCluster {
       answering: this.#answering,
       listening: idsOf(members.filter((_, at) => reach[at]?.state === "listening")),
       traffic: new Map(traffic),
-      hasLearners: !areOld.includes(true),
+      hasLearners: !versions.voters.some(({ server }) => /^3\.[0-3]\./.test(server)),
+      versions,
     };
   }
 

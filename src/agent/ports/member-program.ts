@@ -1,10 +1,14 @@
 /** The program that the agent runs as its child: etcd, or `quorate node`. */
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
+import type { ProgramVersion } from "../rules/turnover/check-version.ts";
 
 export interface MemberProgram {
-  /** Lets the program check its flags, certificates and ports, without data. @throws RefusedError flags, listen_failed */
-  tryStart(signal: AbortSignal): Promise<void>;
+  /**
+   * Lets the program check its flags, certificates and ports, without data.
+   * @returns its version, if it tells it. @throws RefusedError flags, listen_failed
+   */
+  tryStart(signal: AbortSignal): Promise<ProgramVersion | undefined>;
   /**
    * Answers at the stopped member's peer ports while `work` runs.
    * @returns undefined, without running it, if only the member can open them, as in a container.

@@ -9,6 +9,7 @@ import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
 import type { LogPosition } from "./log-position.ts";
 import type { SecretStatus } from "./status/secret-status.ts";
+import type { ProgramVersion } from "./turnover/check-version.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {
@@ -57,6 +58,8 @@ export interface MachineStatus extends Contact {
 
   /** quorate's version. */
   readonly version: string;
+  /** The version of the member's program at its last trial start. */
+  readonly programVersion?: ProgramVersion | undefined;
   readonly freeBytes: number;
   /** Set if `--wal-dir` is on another file system than the data directory. */
   readonly freeWalBytes?: number | undefined;

@@ -2,6 +2,7 @@
 import type { Member } from "#etcd/members/member.ts";
 import type { JoinRecord } from "./join-record.ts";
 import type { PeerTraffic } from "./peer-traffic.ts";
+import type { ClusterVersions } from "./turnover/check-version.ts";
 
 export interface Survey {
   /** Numbers the connection that it was made through. Evidence from another connection does not count. */
@@ -17,6 +18,7 @@ export interface Survey {
   readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;
+  readonly versions?: ClusterVersions;
   /** Names an alarm that blocks writes, and the way out. */
   readonly alarm?: string | undefined;
 }

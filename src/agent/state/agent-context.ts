@@ -36,6 +36,8 @@ export interface AgentContext {
   alarms: MachineStatus["alarms"];
   /** The upkeep sets this before it asks the other agents for the last time, so that two of them cannot both go ahead. */
   isDefragmenting: boolean;
+  /** The checks before a join keep this current, so that founders can compare their versions. */
+  programVersion: MachineStatus["programVersion"];
   readonly getFault: (kind: MachineFault["kind"]) => MachineFault | undefined;
   /** Shows a lasting failure in the machine's status, or clears it. One of the kind `report` is also announced. */
   readonly setFault: (kind: MachineFault["kind"], fault: Omit<MachineFault, "kind"> | undefined) => void;

@@ -41,6 +41,7 @@ export class LocalMachine implements AgentContext {
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
   isDefragmenting = false;
+  programVersion: MachineStatus["programVersion"];
   introducedUrls: AgentContext["introducedUrls"];
   readonly #signal: AbortSignal;
   readonly #faults = new Map<MachineFault["kind"], MachineFault>();
@@ -252,6 +253,7 @@ export class LocalMachine implements AgentContext {
         each ? describeSecret(each.name, each.report) : [],
       ),
       version,
+      programVersion: this.programVersion,
       freeBytes: disk.freeBytes(),
       freeWalBytes: disk.freeWalBytes(),
       time: clock.date(),

@@ -22,7 +22,11 @@ export interface RemoteCluster {
   readonly members: readonly Member[];
 }
 
+/** Marks a node's answer to `/version`, whose body is the same as etcd's. */
+export const NODE_HEADER = "x-quorate-node";
+
 export interface RemoteVersion {
+  readonly isNode: boolean;
   /** For example `3.5.16`. */
   readonly server: string;
   /** `3.5.0`, or `not_decided`. */
@@ -50,7 +54,7 @@ export async function getVersion(peerUrl: string, options: MemberRequestOptions)
   if (typeof etcdserver !== "string" || typeof etcdcluster !== "string") {
     throw badResponse(peerUrl, "/version", response, "is not a valid version");
   }
-  return { server: etcdserver, cluster: etcdcluster };
+  return { server: etcdserver, cluster: etcdcluster, isNode: NODE_HEADER in response.headers };
 }
 
 /**

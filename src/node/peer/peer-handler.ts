@@ -6,7 +6,7 @@ import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { storageVersion } from "../membership/presented-version.ts";
-import { PROMOTE_REFUSALS } from "./cluster-http.ts";
+import { NODE_HEADER, PROMOTE_REFUSALS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
 import { allowMethod, JSON_TYPE, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { handleLeaseRequest } from "./lease-handler.ts";
@@ -55,6 +55,7 @@ async function route(
       const etcdcluster = options.clusterVersion() ?? "not_decided";
       const etcdserver = options.serverVersion?.() ?? ETCD_VERSION;
       const storage = isAtLeast(etcdserver, "3.6") ? storageVersion(etcdcluster) : undefined;
+      response.setHeader(NODE_HEADER, "true");
       sendBody(response, JSON_TYPE, JSON.stringify({ etcdserver, etcdcluster, storage }));
       return;
     }

@@ -19,18 +19,19 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { underJoin } from "./under-join.ts";
 
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
-  const [, { etcd }] = openLab(context, found);
+  const [, { etcd, version }] = openLab(context, found);
   const dataDir = temporaryFolder();
   const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   const urls = `--listen-peer-urls=${peer} --initial-advertise-peer-urls=${peer} --listen-client-urls=${client} --advertise-client-urls=${client}`;
-  const trial = (flag: string, environment = {}): Promise<void> => {
+  const trial = (flag: string, environment = {}): ReturnType<typeof tryEtcd> => {
     const argv = [etcd, `--data-dir=${dataDir}`, ...urls.split(" "), flag];
     return tryEtcd(
       new EtcdCommand({ argv, environment }, { discovery: "http://service/token" }),
       context.signal,
     );
   };
-  await trial("--name=a");
+  expect(await trial("--name=a")).toEqual({ own: version });
+  expect(await trial("--log-outputs=/dev/null", { ETCD_LOGGER: "zap" })).toEqual({ own: version });
   await expect(trial("--quota-backend-byts=1")).rejects.toThrow("not defined: -quota-backend-byts");
   await expect(trial("--name=a", { ETCD_HEARTBEAT_INTERVAL: "900" })).rejects.toThrow("--election-timeout");
   await expect(trial("--listen-client-urls=http://192.0.2.1:1")).rejects.toThrow("cannot assign");

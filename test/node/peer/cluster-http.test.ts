@@ -53,7 +53,7 @@ test("getMembers rejects a response without X-Etcd-Cluster-Id", async () => {
 
 test("getVersion returns the versions as sent, and rejects malformed responses", async () => {
   const url = await saying('{"etcdserver":"3.4.23","etcdcluster":"not_decided"}');
-  expect(await getVersion(url, OPTIONS)).toEqual({ server: "3.4.23", cluster: "not_decided" });
+  expect(await getVersion(url, OPTIONS)).toEqual({ server: "3.4.23", cluster: "not_decided", isNode: false });
   for (const body of ["", "null", "[]", '{"etcdserver":"3.4.23"}']) {
     await expect(getVersion(await saying(body), OPTIONS)).rejects.toThrow("is not a valid version");
   }

@@ -116,6 +116,18 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
       host.powerOff().powerOn();
     });
   },
+  wrongVersion({ world, later }) {
+    if (world.hosts.length >= HOSTS_MAX) return;
+    const host = world.addHost();
+    const { version } = host;
+    host.version = world.random.pick(["3.4.23", "3.7.1"]);
+    host.flags.joinOnly = true;
+    host.powerOn();
+    later(() => {
+      host.version = version;
+      host.powerOff().powerOn();
+    });
+  },
   proxied: suffer("proxied"),
   leave({ world, host, some }) {
     const { random } = world;

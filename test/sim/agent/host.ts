@@ -22,6 +22,7 @@ export type Condition =
   | "expired"
   | "crashLoop"
   | "brokenProgram"
+  | "hidesVersion"
   | "diskFull"
   | "littleSpace"
   | "littleWalSpace"
@@ -41,6 +42,8 @@ export class Host implements Place {
   readonly conditions = new Set<Condition>();
   /** The agent reads it at its start. The scheme of `url` plays no part. */
   protection: Protection = { peer: "derived", client: "derived" };
+  /** The version of the installed etcd, which a running member does not notice. */
+  version = "3.5.16";
   /** The agent that answers at the peer port before the member runs. */
   portHolder: Process | undefined;
   address = "";
@@ -182,6 +185,7 @@ export class Host implements Place {
       this.note(`exits: ${error.message}`);
       this.rejection = error.code;
       if (error.code === "less_protection") world.states.add("weaker machine rejected");
+      if (error.code === "incompatible") world.states.add("wrong version rejected");
       if (error.code === "id_taken") world.states.add("copy rejected");
     }
   }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { listVoters } from "./etcd/log.ts";
 import { Operator } from "./operator.ts";
-import { story } from "./script.ts";
+import { foundingStory, story } from "./script.ts";
 
 describe("quorate leave", () => {
   test(
@@ -68,6 +68,73 @@ describe("quorate leave", () => {
       const id = m3.member?.id ?? "";
       for (const name of ["m3", "m3", id]) expect(await operator.leave(name)).toBeUndefined();
       expect(await operator.leave("n3")).toMatchObject({ code: "member_unknown" });
+    }),
+  );
+});
+
+describe("a machine with another version of etcd", () => {
+  test.for(["3.4.23", "3.7.1"])("removes no dead member with %s, and joins once it is corrected", (version) =>
+    story(async ({ world, m3, lose, wait }, first) => {
+      await lose(m3);
+      const { members } = first.committed;
+      const host = Object.assign(world.addHost(), { version }).powerOn();
+      await wait(60);
+      expect(host.rejection).toBe("incompatible");
+      expect(first.committed.members).toEqual(members);
+      host.version = "3.6.14";
+    })(),
+  );
+
+  test(
+    "is rejected as a spare, also if the cluster is upgraded while it waits",
+    story(async ({ world, m1, m2, m3, wait }) => {
+      const spare = world.addHost().powerOn();
+      for (const host of [m1, m2, m3]) {
+        await wait(15);
+        expect(spare.rejection).toBeUndefined();
+        Object.assign(host.powerOff(), { version: "3.6.14" }).powerOn();
+      }
+      await wait(20);
+      expect(spare.rejection).toBe("incompatible");
+    }),
+  );
+
+  test(
+    "is rejected if its etcd has been replaced while it waited",
+    story(async ({ world, m3, lose, wait }) => {
+      const spare = world.addHost().powerOn();
+      await wait(60);
+      spare.version = "3.7.1";
+      await lose(m3);
+      await wait(30);
+      expect(spare.rejection).toBe("incompatible");
+      spare.destroy();
+    }),
+  );
+
+  test(
+    "says so after a recovery, and stays for the next one",
+    story(async ({ operator, m3, wait, moveAll }) => {
+      await moveAll();
+      m3.version = "3.7.1";
+      const recovery = operator.recover({ from: "m1" });
+      await wait(40);
+      expect((await m3.agent?.api.status())?.activity.reason).toContain("too new");
+      m3.version = "3.5.16";
+      await recovery;
+    }),
+  );
+
+  test(
+    "takes no founder's place",
+    foundingStory(async ({ world, m3, wait }) => {
+      m3.powerOff().version = "3.7.1";
+      await wait(5);
+      m3.powerOn();
+      await wait(10);
+      expect(m3.rejection).toBe("incompatible");
+      expect(world.clusters).toEqual([]);
+      m3.version = "3.5.16";
     }),
   );
 });

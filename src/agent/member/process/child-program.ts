@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
+import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
@@ -28,7 +29,7 @@ export class ChildProgram implements MemberProgram {
     this.#logger = logger;
   }
 
-  tryStart(signal: AbortSignal): Promise<void> {
+  tryStart(signal: AbortSignal): Promise<ProgramVersion | undefined> {
     return tryEtcd(this.#command.etcd, signal);
   }
 

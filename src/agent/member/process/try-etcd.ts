@@ -4,12 +4,14 @@ import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import { memberValue } from "#client/registration/initial-cluster.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { agentFolder } from "../agent-folder.ts";
 import type { EtcdCommand } from "../etcd-command.ts";
+import { parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 
 /** A program that has neither failed nor asked by then passes. */
@@ -22,11 +24,27 @@ const HAS_ASKED = /cannot fetch cluster info/;
 const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
 
 /**
- * Starts etcd in an empty folder, as a new member whose only peer is this process. etcd asks that peer for the members
- * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
+ * @returns the program's version, if it tells it.
  * @throws RefusedError flags or listen_failed, EnvironmentError, or the signal's reason.
  */
-export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<void> {
+export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<ProgramVersion | undefined> {
+  const logged = parseProgramVersion(await runTrial(etcd, [], signal), etcd);
+  if (logged !== undefined) return logged;
+  // The log may be elsewhere. A script may drop the flag and start etcd, so this run needs a trial's precautions too.
+  const output = await runTrial(etcd, ["--version"], signal).catch((error: unknown) => {
+    if (!(error instanceof RefusedError)) throw error;
+    return "";
+  });
+  signal.throwIfAborted();
+  return parseProgramVersion(output, etcd);
+}
+
+/**
+ * Starts etcd in an empty folder, as a new member whose only peer is this process. etcd asks that peer for the members
+ * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
+ * @returns its output.
+ */
+async function runTrial(etcd: EtcdCommand, flags: readonly string[], signal: AbortSignal): Promise<string> {
   const { name, advertisePeerUrls, dataDir, walDir } = etcd.config;
   const folder = join(agentFolder(dataDir), "trial");
   makeDataFolder(folder);
@@ -42,7 +60,7 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<v
       "initial-cluster-state": "existing",
     };
     const { argv, environment } = etcd.withSettings(settings, folder);
-    const launch = { argv, environment: { ...environment, NOTIFY_SOCKET: undefined } };
+    const launch = { argv: [...argv, ...flags], environment: { ...environment, NOTIFY_SOCKET: undefined } };
     const child = await spawnMember(launch, ["ignore", "pipe", "pipe"]);
     let output = "";
     for (const stream of [child.stdout, child.stderr])
@@ -57,7 +75,7 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<v
     child.kill("SIGKILL");
     await closed;
     signal.throwIfAborted();
-    if (child.killed || child.exitCode === 0 || HAS_ASKED.test(output)) return;
+    if (child.killed || child.exitCode === 0 || HAS_ASKED.test(output)) return output;
     const [, taken] = PORT_IN_USE.exec(output) ?? [];
     if (taken !== undefined)
       throw new RefusedError("listen_failed", `${taken} is already in use, so the cluster was not changed`, {

@@ -3,6 +3,7 @@ import { type CallBackRequest, type CallBackResult, NoAnswerError } from "#agent
 import type { Machine } from "#agent/ports/machine.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { type Contact, listAgentAddresses, toContact } from "#agent/rules/contact.ts";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import { EnvironmentError, isExpected } from "#lib/errors.ts";
 
@@ -30,15 +31,18 @@ export async function callBack(
   return { peerFailure, agentFailure };
 }
 
-/** @returns why the machine's agent cannot be reached, or undefined if it answers. */
+/** @param onStatus Gets the agent's answer. @returns why the machine's agent cannot be reached, or undefined if it answers. */
 export function callAgent(
   agents: AgentNetwork,
   contact: Contact & { readonly instance?: string },
   signal: AbortSignal,
+  onStatus?: (status: MachineStatus) => void,
 ): Promise<string | undefined> {
   return callEach(listAgentAddresses(contact), async (address) => {
     try {
-      const { instance, name } = await agents.connect(address, signal).status();
+      const status = await agents.connect(address, signal).status();
+      const { instance, name } = status;
+      onStatus?.(status);
       return instance === (contact.instance ?? instance) ? undefined : `the agent of ${name} answers`;
     } catch (error) {
       if (!isExpected(error)) throw error;

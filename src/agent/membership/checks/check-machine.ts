@@ -7,11 +7,21 @@ import { RefusedError } from "#lib/errors.ts";
 /** @throws RefusedError if the member would not start, or if the agent's port is closed. */
 export async function checkMachine(context: AgentContext, signal: AbortSignal): Promise<void> {
   const { machine } = context;
-  await machine.member.tryStart(signal);
+  await tryProgram(context, signal);
+  if (context.programVersion === undefined)
+    machine.logger.warn("cannot tell the version of etcd, so it is not compared with the cluster's", {
+      reason:
+        "the command logs no version, and prints none with --version; a script must pass its arguments on",
+    });
   const fault = context.getFault("port");
   if (fault === undefined || machine.contact.agentPort !== undefined) return;
   const problem = `cannot open the agent's port, so the cluster was not changed: ${fault.problem}`;
   throw new RefusedError("listen_failed", problem, { advice: fault.advice });
+}
+
+/** Also learns the program's version. @throws RefusedError if the member would not start. */
+export async function tryProgram(context: AgentContext, signal: AbortSignal): Promise<void> {
+  context.programVersion = await context.machine.member.tryStart(signal);
 }
 
 /** @throws RefusedError peers_proxied if the member would call one of these machines through an HTTP proxy. */

@@ -1,14 +1,17 @@
 /** The checks that a machine runs before it takes a founder's place, and before it starts as one. */
 import type { Contact } from "#agent/rules/contact.ts";
+import { checkFounderVersions, type ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { callAgent, checkReachable } from "./call-back.ts";
-import { checkMachine, checkNoProxy } from "./check-machine.ts";
+import { checkMachine, checkNoProxy, tryProgram } from "./check-machine.ts";
 
 export class FounderChecks {
   readonly #context: AgentContext;
   readonly #signal: AbortSignal;
   /** The last failure that was logged, by the founder's name. */
   readonly #logged = new Map<string, string | undefined>();
+  /** By the founder's name. A founder that is silent, or does not know its version, is absent. */
+  readonly #versions = new Map<string, ProgramVersion>();
   #isMachineChecked = false;
 
   constructor(context: AgentContext, signal: AbortSignal) {
@@ -22,20 +25,35 @@ export class FounderChecks {
     checkNoProxy(machine, others);
     if (!this.#isMachineChecked) await checkMachine(this.#context, this.#signal);
     this.#isMachineChecked = true;
-    await Promise.all([checkReachable(machine, others, this.#signal), this.#logSilent(others)]);
+    await Promise.all([checkReachable(machine, others, this.#signal), this.#callFounders(others)]);
+    this.#compareVersions(others, false);
   }
 
   /** Founders that register at the same time have not seen each other until now. @throws RefusedError */
-  beforeStart(others: readonly Contact[]): Promise<void> {
+  async beforeStart(others: readonly Contact[]): Promise<void> {
     checkNoProxy(this.#context.machine, others);
-    return this.#logSilent(others.filter(({ name }) => !this.#logged.has(name)));
+    // The program may have been replaced since an earlier process registered.
+    if (!this.#isMachineChecked) await tryProgram(this.#context, this.#signal);
+    this.#isMachineChecked = true;
+    await this.#callFounders(others.filter(({ name }) => !this.#logged.has(name)));
+    this.#compareVersions(others, true);
+  }
+
+  #compareVersions(others: readonly Contact[], isRegistered: boolean): void {
+    const founders = others.flatMap(({ name }) => {
+      const version = this.#versions.get(name);
+      return version === undefined ? [] : { name, version };
+    });
+    checkFounderVersions(this.#context.programVersion, founders, isRegistered);
   }
 
   /** A silent founder holds nobody back, because a majority can start without it and then replace it. */
-  async #logSilent(others: readonly Contact[]): Promise<void> {
+  async #callFounders(others: readonly Contact[]): Promise<void> {
     const { agents, contact, logger } = this.#context.machine;
     const call = async (other: Contact): Promise<void> => {
-      const failure = await callAgent(agents, other, this.#signal);
+      const failure = await callAgent(agents, other, this.#signal, ({ name, programVersion }) => {
+        if (name === other.name && programVersion !== undefined) this.#versions.set(name, programVersion);
+      });
       if (failure !== undefined && failure !== this.#logged.get(other.name))
         logger.warn("a founder does not answer; check that it runs, its --address, and the firewall", {
           reason: `${contact.name} cannot reach ${other.name} at ${failure}`,

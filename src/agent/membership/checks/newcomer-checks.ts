@@ -2,13 +2,14 @@
 import type { MemberNetwork } from "#agent/ports/network.ts";
 import { type JoinDecision, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
 import type { Survey } from "#agent/rules/survey.ts";
+import { checkVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { hasCode } from "#lib/errors.ts";
 import { checkProtection, type Witness } from "#wire/signed/judge-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import { checkReachable } from "./call-back.ts";
-import { checkNoProxy } from "./check-machine.ts";
+import { checkNoProxy, tryProgram } from "./check-machine.ts";
 import { isPlainUrl, listRemoteUrls } from "./remote-urls.ts";
 
 /** A check that is older than this is repeated before a change, or after another failed survey. */
@@ -21,6 +22,7 @@ export class NewcomerChecks {
   readonly #signal: AbortSignal;
   readonly #now: () => number;
   #passedAtMs: number | undefined;
+  #triedAtMs: number;
   #diagnosedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: AgentContext, network: MemberNetwork, signal: AbortSignal) {
@@ -28,12 +30,25 @@ export class NewcomerChecks {
     this.#network = network;
     this.#signal = signal;
     this.#now = context.machine.clock(signal).now;
+    this.#triedAtMs = this.#now();
   }
 
-  /** A waiting machine is checked once, so that a spare shows its mistakes long before it is needed. */
+  /**
+   * A waiting machine is checked once, so that a spare shows its mistakes long before it is needed. Its version is
+   * compared every time, because the cluster may be upgraded while it waits.
+   */
   async beforeStep(seen: Survey, step: JoinDecision["type"]): Promise<void> {
     const passedAtMs = this.#passedAtMs;
-    if (passedAtMs !== undefined && (step === "wait" || this.#now() - passedAtMs < VALID_MS)) return;
+    const isChecked = passedAtMs !== undefined && (step === "wait" || this.#now() - passedAtMs < VALID_MS);
+    const changesMembers = step !== "wait" && step !== "full";
+    // A package manager may have replaced the program during the wait.
+    if (changesMembers && this.#now() - this.#triedAtMs >= VALID_MS) {
+      await tryProgram(this.#context, this.#signal);
+      this.#triedAtMs = this.#now();
+    }
+    if (step !== "full" && seen.versions !== undefined)
+      checkVersion(this.#context.programVersion, seen.versions);
+    if (isChecked) return;
     const { machine, addresses } = this.#context;
     await this.checkSettings(seen);
     if (step === "full") return;

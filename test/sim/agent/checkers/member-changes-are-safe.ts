@@ -49,10 +49,22 @@ export function checkChange({ process, cluster, atMs }: Sighting): void {
   );
 }
 
+/** Members run 3.5 or 3.6. A broken image has 3.4 or 3.7. */
+function checkOwnVersion({ process: { world, place }, running }: Sighting): void {
+  const host = world.host(place.name);
+  const fits = running.some(({ version }) => version === host.version) || /^3\.[56]\./.test(host.version);
+  world.check(
+    fits || host.has("hidesVersion"),
+    "version-first",
+    `${place.name} changes the members with etcd ${host.version}`,
+  );
+}
+
 export function checkAddition(seen: Sighting, isLearner: boolean): void {
   const { world, place } = seen.process;
   const { length } = listVoters(seen.entry);
   checkChange(seen);
+  checkOwnVersion(seen);
   world.check(isLearner, "learner-first", `${place.name} raises the quorum before it runs`);
   world.check(
     length === seen.entry.members.length,
@@ -66,6 +78,7 @@ export function checkReplacement(seen: Sighting, id: string): void {
   const { world, place } = seen.process;
   const member = seen.entry.members.find((each) => each.id === id);
   checkChange(seen);
+  if (!member?.isLearner) checkOwnVersion(seen);
   world.states.add(member?.isLearner ? "learner removed" : "voter replaced");
   if (member?.isLearner && member.peerUrls.includes(world.host(place.name).url)) return;
   const sinceMs = seen.atMs - world.settings.replaceAfterMs;

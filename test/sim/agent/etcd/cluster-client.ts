@@ -56,8 +56,21 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         const counted = parseId(found.id) === id ? toPeerTraffic(found.status) : undefined;
         if (counted !== undefined && (!counted.isLeader || found === leader)) traffic.set(id, counted);
       }
+      const voters = this.#sighting.running
+        .filter(({ id }) => listVoters(last).some((voter) => voter.id === id))
+        .map(({ version }) => ({ server: version, cluster: "3.5.0" }));
+      const versions = { voters, isDowngrading: false };
       const alarm = describeAlarm(leader);
-      return { members, record: last.record, alarm, answering, listening, traffic, hasLearners: true };
+      return {
+        members,
+        record: last.record,
+        alarm,
+        answering,
+        listening,
+        traffic,
+        hasLearners: true,
+        versions,
+      };
     });
   }
 

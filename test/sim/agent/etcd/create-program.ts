@@ -20,6 +20,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
     async tryStart(signal) {
       await process.sleep(200, signal);
       if (host.has("brokenProgram")) throw new EnvironmentError("job_failed", "cannot run etcd");
+      return host.has("hidesVersion") ? undefined : { own: host.version };
     },
     holdPeerPorts(work) {
       if (process.isAlive) host.portHolder = process;

@@ -21,6 +21,7 @@ const WRITE_BYTES = 1000;
 export class EtcdMember implements MemberProcess {
   readonly host: Host;
   readonly data: Data;
+  readonly version: string;
   readonly exited: Promise<MemberExit>;
   leader: EtcdMember | undefined;
   /** Whether it has published itself through a quorum since its start. */
@@ -38,6 +39,7 @@ export class EtcdMember implements MemberProcess {
     const { promise, resolve } = Promise.withResolvers<MemberExit>();
     this.host = host;
     this.data = data;
+    this.version = host.version;
     this.exited = promise;
     this.#onExit = resolve;
     this.#agent = agent;
@@ -74,7 +76,7 @@ export class EtcdMember implements MemberProcess {
     return {
       role: this.isLeader ? "leader" : otherRole,
       cluster: list,
-      version: "3.5.16",
+      version: this.version,
       dbBytes: this.data.dbBytes,
       // Without writes, etcd does not count the pages that a compaction has freed.
       dbInUseBytes: cluster.isFull ? this.data.dbBytes : this.dbInUseBytes,

@@ -1,0 +1,27 @@
+/** Finds the version of the wrapped program in what it has printed, which also works through a script or `docker run`. */
+import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
+import { versionRange } from "#node/membership/presented-version.ts";
+import { ETCD_RELEASES, type MinorVersion } from "#wire/proto/etcd-version.ts";
+import type { EtcdCommand } from "../etcd-command.ts";
+
+/** The output of `--version` and the log of etcd 3.4 have the first form, and the log of later releases has the second. */
+const ETCD_VERSION = /(?:etcd Version: |"etcd-version": ?")(3\.\d{1,3}\.[\w.+-]{1,26})/;
+const NODE_VERSION = /^quorate Version: |quorate-version/m;
+const MINORS = Object.keys(ETCD_RELEASES) as readonly MinorVersion[];
+
+/** @param output The output of `--version`, or the log of a start. */
+export function parseProgramVersion(
+  output: string,
+  etcd: Pick<EtcdCommand, "readSetting">,
+): ProgramVersion | undefined {
+  if (NODE_VERSION.test(output)) {
+    const pinned = MINORS.find((minor) => minor === etcd.readSetting("cluster-version"));
+    const { version, newestVersion } = versionRange(pinned);
+    return { own: version, newest: newestVersion };
+  }
+  const [, own] = ETCD_VERSION.exec(output) ?? [];
+  if (own === undefined) return undefined;
+  // Late releases of 3.4 have this flag for a downgrade. The trial start has rejected it for all others.
+  const followsNext = /^(?:1|t|true)$/i.test(etcd.readSetting("next-cluster-version-compatible"));
+  return { own, newest: followsNext ? ETCD_RELEASES["3.5"] : undefined };
+}

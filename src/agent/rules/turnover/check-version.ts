@@ -1,0 +1,102 @@
+/**
+ * Decides whether a machine's etcd can run in a cluster (docs/internals/replacement.md, "Versions"). Pure.
+ * Source: etcd `server/etcdserver/cluster_util.go` (isCompatibleWithCluster) and `version/downgrade.go`.
+ */
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+
+export interface ProgramVersion {
+  /** For example `3.5.16`. */
+  readonly own: string;
+  /** The newest cluster version that the program accepts, if that is above its own. */
+  readonly newest?: string | undefined;
+}
+
+export interface ClusterVersions {
+  /** The answers to `/version` of the voters that have given one. `cluster` may be `not_decided`. */
+  readonly voters: readonly {
+    readonly server: string;
+    readonly cluster: string;
+    readonly isNode?: boolean;
+  }[];
+  readonly isDowngrading: boolean;
+}
+
+/**
+ * @param program Undefined if its version is unknown, and then it passes.
+ * @throws RefusedError incompatible, or EnvironmentError if waiting may help.
+ */
+export function checkVersion(program: ProgramVersion | undefined, cluster: ClusterVersions): void {
+  if (program === undefined) return;
+  if (cluster.isDowngrading)
+    throw new EnvironmentError(
+      "unavailable",
+      "the cluster is being downgraded, and etcd lets no member join until then",
+      {
+        advice: "finish the downgrade, or run `etcdctl downgrade cancel`",
+      },
+    );
+  const servers = cluster.voters.flatMap(({ server }) => parseMinor(server) ?? []);
+  if (servers.length === 0)
+    throw new EnvironmentError("unavailable", "no member tells its version at its peer URL");
+  // The cluster version rises to the oldest member's as soon as all members answer, such as after a dead one's removal.
+  // Until then it may be as low as 3.0.
+  const minor = Math.max(
+    Math.min(...servers),
+    ...cluster.voters.flatMap((each) => parseMinor(each.cluster) ?? []),
+  );
+  const { lowest, highest } = toRange(program);
+  const isTooOld = highest < minor;
+  // etcd's own check lets any newer release in, but that release then crashes on the older members' log entries.
+  // A node keeps such entries from it.
+  const admitsNewer = lowest <= minor + 1 || cluster.voters.every(({ isNode }) => isNode);
+  if (!isTooOld && admitsNewer) return;
+  throw new RefusedError(
+    "incompatible",
+    `this machine's etcd ${program.own} is too ${isTooOld ? "old" : "new"} for the cluster, which runs version 3.${minor}, so the cluster was not changed`,
+    {
+      advice: isTooOld
+        ? `install etcd 3.${minor} on this machine`
+        : `install etcd 3.${minor} or 3.${minor + 1} on this machine, and upgrade the cluster one minor version at a time (see \`quorate docs cluster/upgrade\`)`,
+    },
+  );
+}
+
+export interface Founder {
+  readonly name: string;
+  readonly version: ProgramVersion;
+}
+
+/**
+ * Founders may differ by one minor version, as members do during an upgrade.
+ * @param isRegistered Whether it is too late to leave the place to others. Then only the newer founder stops, as it would crash.
+ * @throws RefusedError incompatible
+ */
+export function checkFounderVersions(
+  program: ProgramVersion | undefined,
+  others: readonly Founder[],
+  isRegistered: boolean,
+): void {
+  if (program === undefined) return;
+  const isTooNew = (a: ProgramVersion, b: ProgramVersion): boolean =>
+    toRange(a).lowest > toRange(b).highest + 1;
+  const other = others.find(
+    ({ version }) => isTooNew(program, version) || (!isRegistered && isTooNew(version, program)),
+  );
+  if (other === undefined) return;
+  throw new RefusedError(
+    "incompatible",
+    `this machine has etcd ${program.own}, but founder ${other.name} has ${other.version.own}, and the two cannot form a cluster`,
+    { advice: "install the same version on both machines, and restart `quorate join` where it has changed" },
+  );
+}
+
+/** The minor versions that a program can act as. */
+function toRange({ own, newest = own }: ProgramVersion): { lowest: number; highest: number } {
+  return { lowest: parseMinor(own) ?? 0, highest: parseMinor(newest) ?? Number.POSITIVE_INFINITY };
+}
+
+/** @returns undefined for anything but a release of etcd 3. */
+export function parseMinor(version: string): number | undefined {
+  const [, minor] = /^3\.(\d{1,3})\./.exec(version) ?? [];
+  return minor === undefined ? undefined : Number(minor);
+}

@@ -1,0 +1,61 @@
+/** A machine whose etcd cannot run in the cluster is rejected before it changes anything. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { both, etcd34, etcd35, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
+
+test.for([
+  ["3.4", etcd34, /etcd 3\.4\.\d+ is too old for the cluster, which runs version 3\.5/],
+  ["3.7", etcd37, /etcd 3\.7\.\d+ is too new for the cluster, which runs version 3\.5/],
+  ["a node that acts as 3.4", quorateAs("3.4"), /too old/],
+] as const)("%s removes no dead member from a cluster of 3.5", async ([, found, message], context) => {
+  const [lab, [[etcd, wrong], [node]]] = openLab(
+    context,
+    both(both(etcd35, found), both(quorateNode, fleetsNeed)),
+  );
+  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
+  const [first, second, third] = await fleet.found(etcd);
+  // This script hides etcd's log, as a container's log driver may.
+  const script = join(lab.dir, "wrapper");
+  writeFileSync(script, `#!/bin/sh\nexec ${wrong.etcd} "$@" 2> /dev/null\n`, { mode: 0o755 });
+  fleet.image = { flags: ["--discovery-fallback=wait"], env: {} };
+  const spare = await fleet.boot({ ...wrong, etcd: script }, "1s");
+  expect(await spare.program.ends()).toMatchObject({ code: 1 });
+  expect(spare.program.output).toMatch(message);
+
+  const before = await fleet.members(first);
+  await third.destroy();
+  const newcomer = await fleet.boot(wrong, "1s");
+  expect(await newcomer.program.ends()).toMatchObject({ code: 1 });
+  expect(newcomer.program.output).toMatch(message);
+  expect(await fleet.members(first)).toEqual(before);
+  await fleet.settle([first, second, await fleet.boot(node, "1s")]);
+});
+
+test("etcd 3.7 does not found a cluster with 3.5", async (context) => {
+  const [lab, [[etcd, wrong]]] = openLab(context, both(both(etcd35, etcd37), fleetsNeed));
+  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
+  await (await fleet.boot(etcd, "5m")).program.says(/1 of 3 founders/);
+  const { program } = await fleet.boot(wrong, "5m");
+  expect(await program.ends()).toMatchObject({ code: 1 });
+  expect(program.output).toMatch(/has etcd 3\.7\.\d+, but founder infra1 has 3\.5/);
+});
+
+test.for([
+  ["etcd 3.5", "etcd 3.4", etcd35, etcd34],
+  ["etcd 3.7", "nodes", etcd37, quorateNode],
+  ["a node", "etcd 3.7", quorateNode, etcd37],
+] as const)("%s replaces a member in a cluster of %s", async ([, , newer, older], context) => {
+  const [lab, [[kind, members], [{ etcdctl }]]] = openLab(
+    context,
+    both(both(newer, older), both(etcd35, fleetsNeed)),
+  );
+  const fleet = await Fleet.open(lab, { etcdctl, hasTls: false });
+  const [first, second, third] = await fleet.found(members);
+  await third.destroy();
+  const newcomer = await fleet.boot(kind, "1s");
+  await fleet.settle([first, second, newcomer]);
+  expect(newcomer.program.output).not.toContain("cannot tell the version");
+});
