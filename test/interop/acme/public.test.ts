@@ -9,13 +9,14 @@ import { allReady, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { freePort } from "#test/support/ports.ts";
+import { startRecordingProxy } from "#test/support/recording-proxy.ts";
 
 const pebble = findProgram("pebble");
 const OBTAINED = /obtained a certificate/;
 const FAILED = /\{.*cannot obtain a certificate.*\}/;
 
 /** Prepares the ports and the directory's certificate of a CA, and the command of a service that uses it. */
-async function prepare(lab: Lab) {
+async function prepare(lab: Lab, caHost = "localhost") {
   const [acme, management, secure, plain, local] = [
     await freePort(),
     await freePort(),
@@ -24,13 +25,13 @@ async function prepare(lab: Lab) {
     await freePort(),
   ];
   const authority = await makeAuthority(lab);
-  const { cert, key } = await authority.issue("ca-server", ["DNS:localhost"]);
+  const { cert, key } = await authority.issue("ca-server", ["DNS:localhost", `DNS:${caHost}`]);
   const url = `https://localhost:${secure}`;
   const root = join(lab.dir, "root.pem");
   const flags = [
     "--public=localhost",
     "--contact=ops@example.com",
-    `--acme-directory=https://localhost:${acme}/dir`,
+    `--acme-directory=https://${caHost}:${acme}/dir`,
     `--public-url=${url}`,
     `--listen-http=https://127.0.0.1:${secure},http://0.0.0.0:${plain},http://127.0.0.1:${local}`,
     "--listen-dns=",
@@ -39,13 +40,14 @@ async function prepare(lab: Lab) {
   return {
     url,
     root,
+    caFile: authority.ca,
     curl,
     plainUrl: `http://127.0.0.1:${plain}`,
     ca: { port: acme, cert: readFileSync(cert), key: readFileSync(key) },
     metrics: () => curl(`http://127.0.0.1:${local}/metrics`),
     serial: async () =>
       /Serial Number:(\w+)/.exec(await curl("-k", "-o/dev/null", "-w%{certs}", `${url}/health`))?.[1],
-    serve: (env = { SSL_CERT_FILE: authority.ca }) =>
+    serve: (env: Record<string, string> = { SSL_CERT_FILE: authority.ca }) =>
       lab.start("service", QUORATE, ["serve", ...flags], { env }),
     async startPebble(settings: object = {}) {
       const config = {
@@ -149,4 +151,14 @@ test.concurrent("Retry-After is honoured, also after a restart", async (context)
   await service.stop("SIGKILL");
   expect(entryOf(await site.serve().says(FAILED))["next-attempt"]).toBe(next);
   expect(requests).toBe(1);
+});
+
+test("the service reaches its CA through a proxy with a password", async (context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab, "acme.test");
+  await site.startPebble();
+  const proxy = await startRecordingProxy();
+  const env = { NODE_EXTRA_CA_CERTS: site.caFile, HTTPS_PROXY: proxy.url, NO_PROXY: "", no_proxy: "" };
+  await site.serve(env).says(OBTAINED);
+  expect(new Set(proxy.requests)).toEqual(new Set([`CONNECT acme.test:${site.ca.port}`]));
 });
