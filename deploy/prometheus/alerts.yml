@@ -52,6 +52,90 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors: raise LimitNOFILE or reduce connections"
 
+  # These need the job "agents".
+  - name: quorate-agent
+    rules:
+      - alert: AgentDown
+        expr: up{job=~"agents.*"} == 0
+        for: 3m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the agent on {{ $labels.instance }} is down, and usually its member too: start or replace that machine"
+
+      - alert: ClusterNoLeader
+        expr: count by (job) (quorate_agent_member_role) unless count by (job) (quorate_agent_member_role{role=~"leader|follower"})
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "no voter of {{ $labels.job }} has a leader, so the cluster rejects writes: run quorate status"
+
+      - alert: ClusterVacancy
+        expr: max by (job) (quorate_agent_wanted_voters) - max by (job) (quorate_agent_voters) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "open places in {{ $labels.job }}: {{ $value }}; start more machines, or see why they wait in quorate status"
+
+      - alert: ClusterUnsafeToStop
+        # A smaller cluster never has a voter to spare. The delay leaves time for a replacement.
+        expr: max by (job) (quorate_agent_safe_to_stop) == 0 and max by (job) (quorate_agent_wanted_voters) >= 3
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "no machine of {{ $labels.job }} may stop: see the reason at /safe-to-stop, and run quorate status"
+
+      - alert: ClusterAlarm
+        expr: max by (job, type) (quorate_agent_alarm) == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }} has the {{ $labels.type }} alarm and rejects writes: follow the advice of quorate status"
+
+      - alert: ClusterNearQuota
+        # `quorate status` warns at the same share. The delay leaves the agents time to defragment.
+        expr: max by (job) (quorate_agent_db_size_bytes / quorate_agent_db_quota_bytes) >= 0.7
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }} has used {{ $value | humanizePercentage }} of its quota: delete keys, keep less history or raise the quota"
+
+      - alert: AgentDiskLow
+        expr: quorate_agent_disk_low == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} has too little free disk space for a recovery: free some, or enlarge the disk"
+
+      - alert: AgentFault
+        expr: quorate_agent_fault{kind!="backup"} == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the agent on {{ $labels.instance }} has a lasting fault of the kind {{ $labels.kind }}: see the reason in quorate status"
+
+      - alert: ClusterBackupFailing
+        expr: quorate_agent_fault{kind="backup"} == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to back up the cluster: see the reason in quorate status"
+
+      - alert: ClusterBackupOverdue
+        # The agent has already allowed for a retry. This includes a first backup that never came, and backups that were switched off.
+        expr: quorate_agent_backup_overdue == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the backups of {{ $labels.instance }} are overdue: follow the advice of quorate status"
+
+      - alert: ClusterWithoutBackups
+        # Nothing is overdue on a new machine that has never had --backup-to.
+        expr: max by (job) (quorate_agent_backup_configured) == 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "no machine of {{ $labels.job }} takes backups: set --backup-to to a destination, or to none if you want no backups"
+
   - name: quorate
     rules:
       - alert: DiscoveryDown
@@ -139,7 +223,7 @@ groups:
           summary: "{{ $labels.instance }} has no {{ $labels.of }} backup from the last 26 hours: see journalctl -u quorate-backup@{{ $labels.of }}"
 
       - alert: BackupsNotReported
-        expr: absent(quorate_backup_last_success_timestamp_seconds)
+        expr: absent(quorate_backup_last_success_timestamp_seconds) and absent(quorate_agent_backup_interval_seconds)
         for: 26h
         labels: { severity: ticket }
         annotations:

@@ -21,6 +21,12 @@ scrape_configs:
   #   dns_sd_configs:
   #     - names: ["_etcd-client._tcp.DOMAIN"] # with TLS: _etcd-client-ssl._tcp.DOMAIN
 
+  # The agents of a cluster with a join URL, which need --listen-status. Include the spares.
+  # The alerts compare the agents of one job, so give each cluster its own job, with a name that begins with "agents".
+  - job_name: agents
+    static_configs:
+      - targets: ["10.0.1.10:2385", "10.0.1.11:2385", "10.0.1.12:2385"]
+
   # With --store etcd, list every front end instead of the load balancer.
   # With --public, scrape 127.0.0.1:8087, or send an admin key: scheme: https, authorization: {credentials_file: …}
   - job_name: quorate

@@ -1,5 +1,5 @@
 # The cluster of ../cluster.yaml, in which a pod that has lost its volume replaces its former member.
-# Every port uses mutual TLS, with certificates that each pod derives from the join URL.
+# Every port but the read-only status port uses mutual TLS, with certificates that each pod derives from the join URL.
 # The join URL is in the secret etcd-discovery, and `quorate docs cluster/kubernetes` shows how to create it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
@@ -43,6 +43,8 @@ patches:
                   - join
                   - --discovery-fallback=wait
                   - --watchdog=30s
+                  # On a cluster with IPv6 pods, use [::]:2385.
+                  - --listen-status=0.0.0.0:2385
                   - --
                   - quorate
                   - node
@@ -59,20 +61,15 @@ patches:
                   - secretRef: { name: etcd-discovery }
                 ports:
                   - { name: agent, containerPort: 2384 }
+                  - { name: status, containerPort: 2385 }
                 # The member does not run while its pod waits for a place or takes part in a recovery, and a restart
-                # would interrupt both. So only the readiness probe asks the member, and --watchdog ends a member that hangs.
+                # would interrupt both. So only the readiness probe depends on the member, and --watchdog ends a member that hangs.
                 startupProbe:
                   httpGet: null
                   tcpSocket: { port: agent }
                 livenessProbe:
                   httpGet: null
                   tcpSocket: { port: agent }
-                # The kubelet has no client certificate, but `quorate ctl` derives one. The pipe keeps the secret out of `ps`.
+                # The kubelet has no client certificate, so it asks the agent's status port.
                 readinessProbe:
-                  httpGet: null
-                  exec:
-                    command:
-                      - sh
-                      - -c
-                      - echo "$QUORATE_JOIN_URL" | quorate ctl --secret-file /dev/stdin --endpoints https://127.0.0.1:2379 endpoint health
-                  timeoutSeconds: 10
+                  httpGet: { path: /readyz, port: status }

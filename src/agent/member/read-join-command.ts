@@ -86,6 +86,7 @@ export function readJoinCommand(
       advice: "set QUORATE_JOIN_URL, --secret-file or --discovery; `quorate new --signed` creates one",
     });
   if (!hasJoinUrl) rejectSignedOnly(settings, values);
+  rejectSharedPort(settings, values);
   const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
   const { watchdog: watchdogMs, listenStatus: statusAddress } = values;
   return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs, statusAddress };
@@ -112,6 +113,25 @@ function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, liste
     if (isUsed)
       throw new UsageError(`${flag} needs a join URL`, {
         advice: "get one for a running cluster with `quorate adopt`",
+      });
+  }
+}
+
+/** The status port opens first, so it would take the port away from the member or the agent. */
+function rejectSharedPort({ member }: AgentSettings, { agentPort, listenStatus }: JoinValues): void {
+  if (listenStatus === undefined || listenStatus.port === 0) return;
+  const { port } = listenStatus;
+  const uses = {
+    "--listen-client-urls": member.listenClientUrls,
+    "--listen-client-http-urls": member.listenClientHttpUrls,
+    "--listen-metrics-urls": member.listenMetricsUrls,
+    "--listen-peer-urls": member.listenPeerUrls,
+    "--agent-port": [{ port: agentPort }],
+  };
+  for (const [flag, addresses] of Object.entries(uses)) {
+    if (addresses.some((address) => address.port === port))
+      throw new UsageError(`--listen-status has the same port as ${flag}, ${port}`, {
+        advice: "give it a port of its own, such as 2385",
       });
   }
 }

@@ -6,6 +6,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import { judgeServing, type Readiness } from "../rules/readiness/judge-serving.ts";
+import { formatMetrics, METRICS_CONTENT_TYPE } from "./format-metrics.ts";
 import { shareNextRun } from "./share-next-run.ts";
 
 export interface StatusSource {
@@ -32,6 +33,11 @@ export function createStatusApp(getSource: () => StatusSource | undefined, logge
     return respond(c, status === undefined ? STARTING : judgeServing(status));
   });
   app.get("/safe-to-stop", async (c) => respond(c, await checkStop()));
+  app.get("/metrics", async (c) => {
+    const [status, stop] = await Promise.all([readStatus(), checkStop()]);
+    const headers = { "content-type": METRICS_CONTENT_TYPE, "cache-control": "no-store" };
+    return c.body(await formatMetrics(status, stop), 200, headers);
+  });
 
   app.notFound((c) => c.text("not found; this port serves GET /readyz, /safe-to-stop and /metrics\n", 404));
   app.onError((error, c) => {

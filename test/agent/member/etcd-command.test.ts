@@ -135,6 +135,16 @@ test("join also finds its flags among the member's settings, and passes none of 
   expect(etcd.forRestart("")).toEqual({ argv: ["quorate", "node"], environment: {} });
 });
 
+test.for([
+  [2379, "--listen-client-urls"],
+  [2380, "--listen-peer-urls"],
+  [2381, "--listen-metrics-urls"],
+  [2384, "--agent-port"],
+] as const)("--listen-status cannot take port %i away from %s", ([port, flag]) => {
+  const etcd = command("etcd --listen-metrics-urls http://127.0.0.1:2381", {}, JOIN_URL);
+  expect(() => readJoin(etcd, `--listen-status=:${port}`)).toThrow(`the same port as ${flag}`);
+});
+
 test("an agent's settings survive JSON, even without a quota", () => {
   const etcd = command("etcd --quota-backend-bytes=-1 --tls-min-version TLS1.3", {}, JOIN_URL);
   const { settings } = readJoin(etcd, "--agent-port=2384");

@@ -276,3 +276,171 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: "no machine reports a backup: check quorate-backup@.timer and the textfile collector of node_exporter"
+
+  - name: one cluster has lost an agent and its leader, and another has a waiting spare
+    interval: 1m
+    input_series:
+      - series: up{job="agents", instance="a"}
+        values: 0x10
+      - series: up{job="agents", instance="c"}
+        values: 1x10
+      - series: quorate_agent_member_role{job="agents", instance="c", role="no-leader"}
+        values: 1x10
+      - series: quorate_agent_member_role{job="agents-2", instance="d", role="follower"}
+        values: 1x10
+      - series: quorate_agent_member_role{job="agents-2", instance="e", role="none"}
+        values: 1x10
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AgentDown
+      - eval_time: 5m
+        alertname: AgentDown
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a }
+            exp_annotations:
+              summary: "the agent on a is down, and usually its member too: start or replace that machine"
+      - eval_time: 5m
+        alertname: ClusterNoLeader
+        exp_alerts:
+          - exp_labels: { severity: page, job: agents }
+            exp_annotations:
+              summary: "no voter of agents has a leader, so the cluster rejects writes: run quorate status"
+
+  - name: a cluster of three has an open place, and a cluster of one is complete
+    interval: 1m
+    input_series:
+      - series: quorate_agent_voters{job="agents", instance="a"}
+        values: 2x20
+      - series: quorate_agent_wanted_voters{job="agents", instance="a"}
+        values: 3x20
+      - series: quorate_agent_safe_to_stop{job="agents", instance="a"}
+        values: 0x20
+      - series: quorate_agent_voters{job="agents-2", instance="d"}
+        values: 1x20
+      - series: quorate_agent_wanted_voters{job="agents-2", instance="d"}
+        values: 1x20
+      - series: quorate_agent_safe_to_stop{job="agents-2", instance="d"}
+        values: 0x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ClusterVacancy
+      - eval_time: 10m
+        alertname: ClusterUnsafeToStop
+      - eval_time: 20m
+        alertname: ClusterVacancy
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents }
+            exp_annotations:
+              summary: "open places in agents: 1; start more machines, or see why they wait in quorate status"
+      - eval_time: 20m
+        alertname: ClusterUnsafeToStop
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents }
+            exp_annotations:
+              summary: "no machine of agents may stop: see the reason at /safe-to-stop, and run quorate status"
+
+  - name: one member's database and disk fill up, and then the cluster raises NOSPACE
+    interval: 1m
+    input_series:
+      - series: quorate_agent_db_size_bytes{job="agents", instance="a"}
+        values: 900x20
+      - series: quorate_agent_db_quota_bytes{job="agents", instance="a"}
+        values: 1000x20
+      - series: quorate_agent_db_size_bytes{job="agents", instance="b"}
+        values: 500x20
+      - series: quorate_agent_db_quota_bytes{job="agents", instance="b"}
+        values: 1000x20
+      - series: quorate_agent_disk_low{job="agents", instance="a"}
+        values: 1x20
+      - series: quorate_agent_disk_low{job="agents", instance="b"}
+        values: 0x20
+      - series: quorate_agent_alarm{job="agents", instance="a", type="NOSPACE"}
+        values: 0x14 1x5
+      - series: quorate_agent_alarm{job="agents", instance="b", type="NOSPACE"}
+        values: 0x14 1x5
+      - series: quorate_agent_alarm{job="agents", instance="a", type="CORRUPT"}
+        values: 0x20
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: ClusterNearQuota
+      - eval_time: 14m
+        alertname: ClusterAlarm
+      - eval_time: 20m
+        alertname: ClusterNearQuota
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents }
+            exp_annotations:
+              summary: "agents has used 90% of its quota: delete keys, keep less history or raise the quota"
+      - eval_time: 20m
+        alertname: AgentDiskLow
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a }
+            exp_annotations:
+              summary: "a has too little free disk space for a recovery: free some, or enlarge the disk"
+      - eval_time: 20m
+        alertname: ClusterAlarm
+        exp_alerts:
+          - exp_labels: { severity: page, job: agents, type: NOSPACE }
+            exp_annotations:
+              summary: "agents has the NOSPACE alarm and rejects writes: follow the advice of quorate status"
+
+  - name: one agent's backups fail until they are overdue, and it cannot report
+    interval: 1m
+    input_series:
+      - series: quorate_agent_fault{job="agents", instance="a", kind="backup"}
+        values: 1x70
+      - series: quorate_agent_fault{job="agents", instance="a", kind="report"}
+        values: 1x70
+      - series: quorate_agent_backup_overdue{job="agents", instance="a"}
+        values: 0x59 1x10
+      - series: quorate_agent_backup_overdue{job="agents", instance="b"}
+        values: 0x70
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ClusterBackupFailing
+      - eval_time: 20m
+        alertname: ClusterBackupFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a, kind: backup }
+            exp_annotations:
+              summary: "a keeps failing to back up the cluster: see the reason in quorate status"
+      - eval_time: 20m
+        alertname: AgentFault
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a, kind: report }
+            exp_annotations:
+              summary: "the agent on a has a lasting fault of the kind report: see the reason in quorate status"
+      - eval_time: 59m
+        alertname: ClusterBackupOverdue
+      - eval_time: 70m
+        alertname: ClusterBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a }
+            exp_annotations:
+              summary: "the backups of a are overdue: follow the advice of quorate status"
+
+  - name: only agents take backups
+    interval: 5m
+    input_series:
+      - series: quorate_agent_backup_interval_seconds{job="agents", instance="a"}
+        values: 3600x340
+    alert_rule_test:
+      - eval_time: 27h
+        alertname: BackupsNotReported
+
+  - name: no machine of one cluster has a destination for backups, but one of another cluster does
+    interval: 1m
+    input_series:
+      - series: quorate_agent_backup_configured{job="agents", instance="a"}
+        values: 0x20
+      - series: quorate_agent_backup_configured{job="agents-2", instance="d"}
+        values: 0x20
+      - series: quorate_agent_backup_configured{job="agents-2", instance="e"}
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ClusterWithoutBackups
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents }
+            exp_annotations:
+              summary: "no machine of agents takes backups: set --backup-to to a destination, or to none if you want no backups"

@@ -17,6 +17,8 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 import { startContainer } from "./container.ts";
 import { DEPLOY, MEMBERS } from "./files.ts";
 
+const CURL_HTTP_ERROR = 22;
+
 interface PodContainer {
   readonly command?: readonly string[];
   readonly args: readonly string[];
@@ -33,7 +35,6 @@ interface PodContainer {
 
 interface Probe {
   readonly httpGet?: { readonly path: string; readonly port: string };
-  readonly exec?: { readonly command: readonly string[] };
   readonly tcpSocket?: { readonly port: string };
 }
 
@@ -250,11 +251,9 @@ test("a pod that has lost its volume replaces its former member", async (context
     return startContainer(lab, place, { name, address: MEMBERS[i] ?? "", args, env: { ...env, ...secret } });
   };
   const probeReadiness = (i: number): Promise<Finished> => {
-    const [command = "", ...args] = member.readinessProbe?.exec?.command ?? [];
-    // The pods share one loopback interface here.
-    const ownArgs = args.map((arg) => arg.replace("127.0.0.1", MEMBERS[i] ?? ""));
-    const env = { ...secret, PATH: `${dirname(QUORATE)}:${process.env["PATH"]}` };
-    return lab.run(command, ownArgs, { place, env });
+    const { path = "", port } = member.readinessProbe?.httpGet ?? {};
+    const number = member.ports?.find(({ name }) => name === port)?.containerPort;
+    return lab.run("curl", ["-sS", "--fail-with-body", `http://${MEMBERS[i]}:${number}${path}`], { place });
   };
   const first = start(0);
   // Its member cannot run yet, and Kubernetes must not restart the pod for that.
@@ -263,12 +262,12 @@ test("a pod that has lost its volume replaces its former member", async (context
     const port = member.ports?.find(({ name }) => name === probe?.tcpSocket?.port)?.containerPort;
     await lab.ok("bash", ["-c", `: < /dev/tcp/${MEMBERS[0]}/${port}`], { place });
   }
+  expect(await probeReadiness(0)).toMatchObject({ code: CURL_HTTP_ERROR });
   const pods = [first, start(1), start(2)];
   await Promise.all(pods.map((pod) => pod.says(READY)));
   expect(first.output).not.toContain("rejected a connection to the agent's port");
   await pods[2]?.stop();
   rmSync(join(lab.dir, "etcd-2"), { recursive: true });
-  expect(await probeReadiness(2)).toMatchObject({ code: 1 });
   const replacement = start(2);
   await replacement.says(/promoted the learner/);
   await expect.poll(() => probeReadiness(2), { interval: 500 }).toMatchObject({ code: 0 });

@@ -1,5 +1,5 @@
 /** Prometheus scrapes a cluster and the service with deploy/prometheus, and has data for every dashboard panel. */
-import { readFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
@@ -28,7 +28,10 @@ interface Answer {
 }
 
 /** Returns the panels' expressions with Grafana's variables filled in. */
-function expressionsOf({ panels, templating }: Dashboard): readonly string[] {
+function listExpressions(): readonly string[] {
+  const { panels, templating } = JSON.parse(
+    readFileSync(join(DEPLOY, "grafana/quorate.json"), "utf8"),
+  ) as Dashboard;
   const variables = templating.list.map(({ name, current }) => [`$${name}`, current?.value ?? ""] as const);
   return panels
     .flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
@@ -41,6 +44,7 @@ function expressionsOf({ panels, templating }: Dashboard): readonly string[] {
 }
 
 const API = "http://127.0.0.1:9090/api/v1";
+const AGENT_PREFIX = "quorate_agent_";
 
 /** These expressions have no data, because no call fails in this test. */
 const QUIET = /grpc_code!="OK"/;
@@ -64,8 +68,8 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   await startMembers(lab, node, place, [...STEADY, "--discovery", await service.newToken()]);
 
   const curl = (...args: readonly string[]): Promise<string> => lab.ok("curl", ["-sS", ...args], { place });
-  const dashboard = JSON.parse(readFileSync(join(DEPLOY, "grafana/quorate.json"), "utf8")) as Dashboard;
-  let silent = expressionsOf(dashboard);
+  // These members have no agents.
+  let silent = listExpressions().filter((expr) => !expr.includes(AGENT_PREFIX));
   expect(silent.length).toBeGreaterThan(20);
   const write = ["--endpoints", `${MEMBERS[0]}:2379`, "--command-timeout=60s", "put", "greeting", "hello"];
   await eventually(
@@ -121,6 +125,51 @@ test("Prometheus scrapes a cluster with a join URL once the comment signs are re
   await expect
     .poll(() => lab.ok("curl", query, { place }), { interval: SLOW_POLL_MS })
     .toContain("10.0.1.1:2379");
+});
+
+test("Prometheus scrapes an agent without a certificate, and alerts once its backups fail and stop", async (context) => {
+  const programs = both(findProgram("prometheus"), findProgram("promtool"));
+  const [lab, [[[prometheus, promtool], etcd]]] = openLab(context, both(both(programs, etcd35), namespaces));
+  let backupFlags = ["--backup-interval=2s"];
+  const getFlags = (address: string): string[] => [`--listen-status=${address}:2385`, ...backupFlags];
+  const { place, machines, start } = await startIsolatedCluster(lab, etcd, 1, getFlags);
+  const rules = deployed(lab, "prometheus/alerts.yml", { "for: 15m": "for: 0s", "for: 5m": "for: 0s" });
+  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "3s", "10.0.1.10": "10.0.1.1" });
+  lab.start("prometheus", prometheus, [`--config.file=${config}`, "--storage.tsdb.path=prometheus"], {
+    place,
+  });
+  const awaitData = (expr: string): Promise<unknown> =>
+    eventually(
+      `${expr} has data`,
+      async () => {
+        const text = await lab.ok("curl", ["-sS", `${API}/query`, "--data-urlencode", `query=${expr}`], {
+          place,
+        });
+        return (JSON.parse(text) as Answer).data.result[0];
+      },
+      SLOW_POLL_MS,
+    );
+  const awaitAlert = (name: string): Promise<unknown> =>
+    awaitData(`ALERTS{alertname="${name}", alertstate="firing"}`);
+
+  const panels = listExpressions().filter((expr) => expr.includes(AGENT_PREFIX));
+  expect(panels.length).toBeGreaterThan(5);
+  for (const expr of [...panels, "quorate_agent_backup_overdue == 0"]) await awaitData(expr);
+  await lab.ok("curl", ["-sS", "-o", "page", "http://10.0.1.1:2385/metrics"], { place });
+  await lab.ok("sh", ["-c", `${promtool} check metrics < page`], { place });
+  const page = readFileSync(join(lab.dir, "page"), "utf8");
+  // A rule on a metric that does not exist would never fire.
+  const asked = readFileSync(rules, "utf8").match(/quorate_agent_\w+/g) ?? [];
+  expect(asked.filter((name) => !page.includes(`# TYPE ${name} `))).toEqual([]);
+
+  renameSync(join(lab.dir, "backups"), join(lab.dir, "old-backups"));
+  writeFileSync(join(lab.dir, "backups"), "");
+  await awaitAlert("ClusterBackupFailing");
+
+  await machines[0]?.stop("SIGTERM");
+  backupFlags = ["--backup-to="];
+  start(1);
+  await awaitAlert("ClusterBackupOverdue");
 });
 
 test("the alerts fire in their test cases, and match the list in docs/reference/metrics.md", async (context) => {
