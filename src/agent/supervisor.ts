@@ -25,7 +25,13 @@ import type { Machine } from "./ports/machine.ts";
 import type { MemberExit } from "./ports/member-program.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
 import { Greeter } from "./recovery/greeter.ts";
-import { abortAfterRestart, EMPTY_STATE, type Greeting, recordAttempt } from "./rules/agent-state.ts";
+import {
+  abortAfterRestart,
+  EMPTY_STATE,
+  type Greeting,
+  recordAttempt,
+  rememberLearner,
+} from "./rules/agent-state.ts";
 import type { Attempt } from "./rules/attempt.ts";
 import { holdBackup } from "./rules/backups/held-backups.ts";
 import { isMovedLearner, type RestartDecision, START } from "./rules/decide-restart.ts";
@@ -361,7 +367,7 @@ export class Supervisor implements AgentApi {
       local.readData();
     }
     local.store.remember((state) => ({
-      ...state,
+      ...(initial?.type === "existing" ? rememberLearner(state, initial.clusterId) : state),
       token: local.token.name || undefined,
       previousToken: local.token.previous?.name,
       lastWrite: local.data?.lastWrite ?? state.lastWrite,

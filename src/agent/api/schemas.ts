@@ -175,6 +175,7 @@ export const AGENT_STATE = defineObject<AgentState>({
   previousToken: v.optional(NAME),
   member: v.optional(REMEMBERED_MEMBER),
   lastWrite: v.optional(LAST_WRITE),
+  unpromoted: v.optional(v.object({ clusterId: ID, count: COUNT })),
   mayFence: v.optional(v.boolean()),
   founding: v.optional(v.picklist(["install", "start"])),
   backup: v.optional(defineObject<RememberedBackups>({ clusterId: ID, token: NAME, status: BACKUP_STATUS })),
@@ -190,7 +191,11 @@ export const GREETING = defineObject<Greeting>({
   abortedIds: defineList(ATTEMPT_ID),
 });
 
-export const CALL_BACK_REQUEST = defineObject<CallBackRequest>({ ...CONTACT_FIELDS, instance: ID });
+export const CALL_BACK_REQUEST = defineObject<CallBackRequest>({
+  ...CONTACT_FIELDS,
+  instance: ID,
+  clusterId: v.optional(ID),
+});
 
 export const CALL_BACK_RESULT = defineObject<CallBackResult>({
   peerFailure: v.optional(PROSE),
@@ -233,7 +238,14 @@ const MEMBER_STATUS = defineObject<MemberStatus>({
   compactRevision: v.optional(COUNT),
   revision: v.optional(COUNT),
   appliedIndex: v.optional(COUNT),
-  traffic: v.optional(v.object({ receivedBytes: COUNTS_BY_PEER, sendFailures: COUNTS_BY_PEER })),
+  snapshotBytes: v.optional(COUNT),
+  traffic: v.optional(
+    v.object({
+      receivedBytes: COUNTS_BY_PEER,
+      sendFailures: COUNTS_BY_PEER,
+      roundTripSeconds: v.optional(COUNTS_BY_PEER),
+    }),
+  ),
   certificate: v.optional(v.object({ file: NAME, from: TIME, until: TIME })),
 });
 

@@ -31,7 +31,12 @@ export const JOIN_FLAGS = {
       "URL",
     ),
     ...SECRET_FLAGS,
-    "replace-after": duration("how long a member must be silent before it is replaced", "5m", 1000, WEEK_MS),
+    "replace-after": duration(
+      "how long a member must be silent, or a learner make no progress, before it is replaced",
+      "5m",
+      1000,
+      WEEK_MS,
+    ),
     "discovery-fallback": choice(
       "action to take if the cluster is full and no member is dead",
       ["proxy", "exit", "wait"],

@@ -64,16 +64,19 @@ async function judge(
     if (decision.type !== "start" && data.state === "intact") return decision;
   }
 
-  const other =
-    data.state === "intact"
-      ? introduction
-      : (introduction ?? chooseTarget(store.current.lineage, token.report));
+  const target = chooseTarget(store.current.lineage, token.report);
+  const isUnpromoted = local.countUnpromoted(data.clusterId) > 0 && target?.clusterId === data.clusterId;
+  // Such a log has not reached the learner's own addition, so it holds no vote, and may name no peer to ask.
+  const lacksLog = isUnpromoted && !data.members.some(({ id }) => id === data.memberId);
+  const other = data.state === "intact" && !lacksLog ? introduction : (introduction ?? target);
   const clusterId = other?.clusterId ?? data.clusterId;
   const self = {
     ...toNewcomer(machine, token.size ?? 0),
     data: toOwnData(data),
     clusterId: BigInt(`0x${clusterId ?? 0}`),
-    rejoin: machine.policy.rejoin,
+    // The data of a learner is only a partial copy, so moving it aside needs nobody's consent.
+    rejoin: machine.policy.rejoin || (isUnpromoted && clusterId === data.clusterId),
+    lacksLog,
   };
   if (clusterId === undefined) return decideRestart(self, undefined);
 

@@ -8,11 +8,13 @@ import type { Newcomer } from "../rules/decide-join.ts";
 import { existingCluster } from "../rules/existing-cluster.ts";
 import type { JoinTarget } from "../rules/next-step.ts";
 import type { Admission } from "../rules/survey.ts";
+import { getStepBackMs } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { closing } from "../support/closing.ts";
 import { type JoinLogger, waitLog } from "../support/wait-log.ts";
 import { checkMachine, checkNoProxy } from "./checks/check-machine.ts";
 import { NewcomerChecks } from "./checks/newcomer-checks.ts";
+import { createLearnerProbe } from "./checks/probe-learner.ts";
 import { type Entry, type EntryChecks, poll, Replacement } from "./replacement.ts";
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */
@@ -72,11 +74,15 @@ export async function joinCluster(
       return getTarget().size;
     };
     const cluster = openTarget(network, getTarget);
-    const replacement = new Replacement(cluster, { now: clock.now, sleep }, logger);
+    const { clusterId } = getTarget();
+    const probe = createLearnerProbe(context, clusterId, signal);
+    const replacement = new Replacement(cluster, { now: clock.now, sleep }, logger, probe);
+    const self = {
+      ...toNewcomer(machine, size),
+      stepBackMs: getStepBackMs(context.countUnpromoted(clusterId)),
+    };
     try {
-      return await closing(cluster, signal, () =>
-        replacement.enter(toNewcomer(machine, size), readSize, entryChecks),
-      );
+      return await closing(cluster, signal, () => replacement.enter(self, readSize, entryChecks));
     } catch (error) {
       if (error instanceof Resized) return enter();
       throw error;

@@ -6,20 +6,24 @@
 import type { Registrant } from "#client/registration/rules.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import {
   awaitLearner,
   decideJoin,
+  findJoiningLearner,
   type JoinDecision,
   labelOf,
   type Newcomer,
+  removeIfStalled,
   sharesUrl,
   votersOf,
 } from "../rules/decide-join.ts";
 import type { JoinRecord } from "../rules/join-record.ts";
 import { type Observation, observe } from "../rules/liveness.ts";
-import type { Admission, JoinLock, RunningCluster } from "../rules/survey.ts";
+import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
+import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/turnover/watch-learner.ts";
 import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
 
 /** The pause between two surveys. */
@@ -28,10 +32,12 @@ export const POLL_MS = 1000;
 export const SURVEY_VALID_MS = 10_000;
 /** A crashed machine blocks the others for this long. */
 export const LOCK_TTL_SECONDS = 15;
-/** A machine whose last attempt failed leaves the vacancy to the others for this long. */
+/** A machine that has removed its own learner leaves the vacancy to the others for at least this long. */
 const YIELD_MS = 5000;
 /** A new learner usually catches up within moments, so its first attempts to be promoted follow each other quickly. */
 const PROMOTION = { quickForMs: 5000, pauseMs: 250 };
+
+export type ProbeLearner = (learner: Member, seen: Survey) => Promise<LearnerEvidence>;
 
 export type Entry =
   | ({ readonly type: "added" } & Admission)
@@ -48,13 +54,20 @@ export class Replacement {
   readonly #cluster: RunningCluster;
   readonly #clock: JoinClock;
   readonly #logger: JoinLogger;
+  readonly #probe: ProbeLearner | undefined;
   #seen: Observation | undefined;
+  #learner: LearnerWatch | undefined;
   #isAddRefused = false;
-  #yieldsUntilMs = 0;
+  #yieldMs = 0;
+  #vacantSinceMs: number | undefined;
   /** The learner whose keys have been compared. A hash can outlast the survey, so it is not repeated. */
   #comparedId: bigint | undefined;
+  /** The learner whose keys differed when they were last compared. */
+  #differingId: bigint | undefined;
 
-  constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger) {
+  /** @param probe Without it, no learner is promoted or counts as stalled. */
+  constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger, probe?: ProbeLearner) {
+    this.#probe = probe;
     this.#cluster = cluster;
     this.#clock = clock;
     this.#logger = logger;
@@ -71,7 +84,7 @@ export class Replacement {
       wait(error.message);
     };
     return poll(this.#clock, onFailure, async () => {
-      const seen = await this.observe().catch(async (error: unknown) => {
+      const seen = await this.#observeWithLearner().catch(async (error: unknown) => {
         if (error instanceof EnvironmentError) await checks?.afterFailedSurvey();
         throw error;
       });
@@ -117,12 +130,46 @@ export class Replacement {
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
   async tryFinish(self: Registrant): Promise<void> {
-    if (unfinished(self, await this.observe()) === undefined) return;
+    if (unfinished(self, await this.#observeWithLearner()) === undefined) return;
     await locked(this.#cluster, async (lock) => {
       const seen = await this.observe();
       const member = unfinished(self, seen);
       if (member !== undefined) await this.#promote(member, seen, lock);
     });
+  }
+
+  /** Looks at the joining learner once, and removes it if it has stalled. @throws the errors of RunningCluster. */
+  async removeStalledLearner(replaceAfterMs: number): Promise<void> {
+    if (removeIfStalled(await this.#observeWithLearner(), replaceAfterMs) === undefined) return;
+    await locked(this.#cluster, async (lock) => {
+      const seen = await this.observe();
+      const decision = removeIfStalled(seen, replaceAfterMs);
+      if (decision === undefined) return;
+      const { record } = seen;
+      await lock.write(record);
+      await this.#cluster.remove(decision.member.id, this.#validMs(seen));
+      this.#logRemoval(decision);
+      await lock.write(record !== undefined && record.voters > 0 ? { ...record, step: "done" } : undefined);
+    });
+  }
+
+  /** Calls to a blocked port take seconds, so this never runs under the lock. */
+  async #observeWithLearner(): Promise<Observation> {
+    const seen = await this.observe();
+    const member = findJoiningLearner(seen);
+    const previous = this.#learner;
+    this.#learner = undefined;
+    // An alarm blocks the promotion, which is not the learner's fault.
+    if (member === undefined || this.#probe === undefined || seen.alarm !== undefined)
+      return { ...seen, learner: undefined };
+    const isSilent = seen.liveness.get(member.id)?.type === "silent";
+    const { calls, position } = isSilent
+      ? { calls: [], position: undefined }
+      : await this.#probe(member, seen);
+    // More entries do not help a learner with the wrong keys.
+    const evidence = { calls, position: member.id === this.#differingId ? {} : position };
+    this.#learner = watchLearner(previous, member.id, evidence, this.#clock.now());
+    return { ...seen, learner: this.#learner };
   }
 
   async observe(): Promise<Observation> {
@@ -133,18 +180,26 @@ export class Replacement {
     const survey = await this.#cluster.survey();
     const isContinued = previous !== undefined && previous.connection === survey.connection;
     this.#isAddRefused &&= isContinued;
+    if (!isContinued) this.#learner = undefined;
     this.#seen = observe(isContinued ? previous : undefined, {
       ...survey,
       startMs,
       endMs: this.#clock.now(),
     });
-    return this.#seen;
+    const isRecent = this.#learner !== undefined && startMs - this.#learner.atMs <= SURVEY_VALID_MS;
+    return { ...this.#seen, learner: isRecent ? this.#learner : undefined };
   }
 
   #decide(self: Newcomer, seen: Observation): JoinDecision {
     const decision = decideJoin(self, seen, this.#isAddRefused);
-    if (decision.type !== "add" || seen.startMs >= this.#yieldsUntilMs) return decision;
-    return { type: "wait", reason: "this machine's last attempt failed, so other machines may go first" };
+    // The time counts from each new vacancy, or two broken machines could take turns.
+    this.#vacantSinceMs = decision.type === "add" ? (this.#vacantSinceMs ?? seen.startMs) : undefined;
+    const yieldMs = Math.max(this.#yieldMs, self.stepBackMs ?? 0);
+    if (this.#vacantSinceMs === undefined || seen.startMs - this.#vacantSinceMs >= yieldMs) return decision;
+    return {
+      type: "wait",
+      reason: `this machine's last attempt failed, so other machines may go first for ${formatDuration(yieldMs)}`,
+    };
   }
 
   /** Keeps the lock from a removal to the addition, so that no other machine takes the vacancy. */
@@ -154,7 +209,7 @@ export class Replacement {
       const decision = this.#decide(self, seen);
       if (decision.type === "add") return this.#add(self, seen, lock);
       if (decision.type === "wait" || decision.type === "full") return undefined;
-      const { type, member, reason } = decision;
+      const { type, member } = decision;
       if (type === "promote") await this.#promote(member, seen, lock);
       else {
         // If a learner's removal fails and the learner returns, it still needs its record.
@@ -162,8 +217,8 @@ export class Replacement {
         await this.#cluster.remove(member.id, this.#validMs(seen));
         this.#isAddRefused = false;
         // A machine that fails at every start would otherwise keep the place with ever new learners.
-        if (member.isLearner && sharesUrl(member, self)) this.#yieldsUntilMs = this.#clock.now() + YIELD_MS;
-        this.#logger.info(MSG.deadMemberRemoved, { member: labelOf(member), reason });
+        if (member.isLearner && sharesUrl(member, self)) this.#yieldMs = YIELD_MS;
+        this.#logRemoval(decision);
       }
     }
   }
@@ -185,7 +240,9 @@ export class Replacement {
     const { record } = seen;
     if (member.isLearner) {
       const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
-      if (member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses)))
+      const differs = member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses));
+      this.#differingId = differs ? member.id : undefined;
+      if (differs)
         throw new EnvironmentError(
           "learner_not_ready",
           `the keys of learner ${labelOf(member)} differ from the voters'`,
@@ -202,6 +259,14 @@ export class Replacement {
     await lock.write(
       record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
     );
+  }
+
+  #logRemoval({ member, reason }: { readonly member: Member; readonly reason: string }): void {
+    const isDead = !member.isLearner || this.#seen?.liveness.get(member.id)?.type === "silent";
+    this.#logger.info(isDead ? MSG.deadMemberRemoved : "removed a stalled learner", {
+      member: labelOf(member),
+      reason,
+    });
   }
 
   #validMs({ startMs }: Observation): number {

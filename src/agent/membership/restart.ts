@@ -51,13 +51,21 @@ export class Restart {
       return decideRestart(self, await this.#observe());
     }
     const own = members?.find(({ id }) => id === data.nodeId);
-    if (members === undefined || (own !== undefined && !hasMoved(own, self))) return START;
+    if (members === undefined) return START;
+    // A dry check may be about a learner that runs, and is still receiving its log.
+    if (own !== undefined && !hasMoved(own, self))
+      return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#observe(), data.nodeId) : START;
     if (own !== undefined && (await isServing(own))) return rejectCopy(own);
     const first = await this.#observe();
     if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
-    if (!first.members.some(({ id }) => id === data.nodeId))
-      return decideRestart({ ...self, hasLeft: await this.#ports.cluster.hasLeft(data.nodeId) }, first);
+    if (!first.members.some(({ id }) => id === data.nodeId)) return this.#decideBySurvey(first, data.nodeId);
     return this.#takeOver(isDry ? undefined : await this.#claim());
+  }
+
+  async #decideBySurvey(seen: Observation | undefined, nodeId: bigint): Promise<RestartDecision> {
+    const isRemoved = seen?.members.every(({ id }) => id !== nodeId) === true;
+    const hasLeft = isRemoved && (await this.#ports.cluster.hasLeft(nodeId));
+    return decideRestart({ ...this.#self, hasLeft }, seen);
   }
 
   /** The lock is left to expire, so that a second copy of the disk hears this one before it decides. */

@@ -30,7 +30,10 @@ export interface BackupRequest {
   readonly taken: readonly string[];
 }
 
-export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {}
+export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {
+  /** Set for a learner that runs. A member of this cluster must then answer, and the agent's port is not called. */
+  readonly clusterId?: string | undefined;
+}
 
 /** A failure names the addresses and the reasons, for a person. It is absent if the port was reached. */
 export interface CallBackResult {

@@ -19,6 +19,8 @@ export interface AgentState {
   readonly member?: RememberedMember | undefined;
   /** From before the member's last start. A start touches the files, which would make old data look new in a plan. */
   readonly lastWrite?: LastWrite | undefined;
+  /** The learners that this machine has started since it last had a vote. It outlasts restarts, which must not end a step back. */
+  readonly unpromoted?: { readonly clusterId: string; readonly count: number } | undefined;
   readonly attemptedGeneration: number;
   readonly attempts: readonly OpenAttempt[];
   /** This machine's own attempts that will never commit. */
@@ -134,9 +136,26 @@ export function rememberMember(
   // `quorate adopt --yes` raises the generation of a cluster that was restored by hand.
   const generation =
     report?.clusterId === seen.clusterId ? Math.min(report.generation, REPORTED_GENERATION_MAX) : known;
-  const next = { ...state, member: { ...seen, generation } };
+  // Until a new member has published its client URLs, its own list does not show it as a learner.
+  const votes = seen.members.some(
+    ({ id, isLearner, clientUrls }) => id === seen.memberId && !isLearner && clientUrls.length > 0,
+  );
+  const next = {
+    ...state,
+    member: { ...seen, generation },
+    unpromoted: votes ? undefined : state.unpromoted,
+  };
   if (lineage?.clusterId !== seen.clusterId) return next;
   return { ...next, lineage: { ...lineage, members: seen.members }, founding: undefined };
+}
+
+export function countUnpromoted({ unpromoted }: AgentState, clusterId: string | undefined): number {
+  return unpromoted !== undefined && unpromoted.clusterId === clusterId ? unpromoted.count : 0;
+}
+
+/** Notes that this machine starts a new learner. */
+export function rememberLearner(state: AgentState, clusterId: string): AgentState {
+  return { ...state, unpromoted: { clusterId, count: countUnpromoted(state, clusterId) + 1 } };
 }
 
 /** How a greeting arrived. The answers of all other addresses are ignored, because a forged report can name any address. */

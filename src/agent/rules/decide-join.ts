@@ -6,6 +6,7 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Observation } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
+import { getStallLimitMs } from "./turnover/watch-learner.ts";
 
 export interface Newcomer extends Registrant {
   /** The token's size. */
@@ -14,6 +15,8 @@ export interface Newcomer extends Registrant {
   readonly replaceAfterMs: number;
   /** Whether it waits for a place while the cluster is full. */
   readonly isSpare?: boolean;
+  /** How long it leaves a vacancy to other machines, because its earlier learners were not promoted. */
+  readonly stepBackMs?: number;
 }
 
 /** `leftMs` is the time until a silent member may be replaced. It is absent for any other wait. */
@@ -43,7 +46,10 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   const learner = seen.members.find(({ isLearner }) => isLearner);
   if (learner !== undefined)
-    return isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen);
+    return (
+      removeIfStalled(seen, self.replaceAfterMs) ??
+      (isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen))
+    );
   if (own[0] !== undefined) return removeIfDead(own[0], self, seen);
   // Without learners, the new member raises the quorum before it runs.
   const mayAdd = hasVacancy && !isAddRefused && seen.hasLearners;
@@ -59,16 +65,45 @@ function describeTwin(twin: Member, self: Newcomer, seen: Observation): string {
 }
 
 /** Any machine promotes a learner that the record names, in case the learner's own machine fails to. */
-export function awaitLearner(member: Member, { record, answering }: Survey): JoinDecision {
+export function awaitLearner(member: Member, { record, answering, learner }: Observation): JoinDecision {
   const label = `learner ${labelOf(member)}`;
-  if (record === undefined || !sharesUrl(member, record))
+  if (findJoiningLearner({ members: [member], record }) === undefined)
     return {
       type: "wait",
       reason: `${label} was added by hand; promote or remove it with \`etcdctl member\``,
     };
   // etcd would also promote a learner that has caught up and then died.
-  if (member.name === "" || !answering.has(member.id)) return { type: "wait", reason: `${label} is joining` };
+  if (member.name === "" || !answering.has(member.id) || learner?.id !== member.id)
+    return { type: "wait", reason: `${label} is joining` };
+  if (learner.unreached !== undefined)
+    return {
+      type: "wait",
+      reason: `${label} is not promoted until the voters reach it: ${learner.unreached}`,
+    };
   return { type: "promote", member, reason: `${label} has started` };
+}
+
+/** The learner that a machine has added for itself. Any other one belongs to an operator. */
+export function findJoiningLearner({
+  members,
+  record,
+}: Pick<Survey, "members" | "record">): Member | undefined {
+  if (record?.step !== "add" && record?.step !== "promote") return undefined;
+  return members.find((member) => member.isLearner && sharesUrl(member, record));
+}
+
+/** Unlike a dead learner, this one may run or keep restarting, and would hold the only place for a learner forever. */
+export function removeIfStalled(
+  seen: Observation,
+  replaceAfterMs: number,
+): (JoinDecision & { readonly member: Member }) | undefined {
+  const { learner } = seen;
+  const member = findJoiningLearner(seen);
+  const limitMs = getStallLimitMs(replaceAfterMs);
+  if (member === undefined || learner?.id !== member.id || learner.stalledMs < limitMs) return undefined;
+  const cause = learner.unreached === undefined ? "" : `: ${learner.unreached}`;
+  const reason = `learner ${labelOf(member)} has made no progress for ${formatDuration(limitMs)}${cause}`;
+  return { type: "remove", member, reason };
 }
 
 function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDecision {

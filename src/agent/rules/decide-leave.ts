@@ -1,7 +1,7 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
-import { labelOf, sharesUrl, votersOf } from "./decide-join.ts";
+import { findJoiningLearner, labelOf, votersOf } from "./decide-join.ts";
 import type { JoinRecord } from "./join-record.ts";
 
 /** A cluster, as its leader describes it after a linearizable read. */
@@ -42,7 +42,7 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   if (member.isLearner) return { type: "remove", member };
   const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : undefined;
   if (hold !== undefined) return hold;
-  const learner = joiningLearner(seen);
+  const learner = findJoiningLearner(seen);
   if (learner !== undefined && !isUrgent)
     return { type: "wait", reason: `learner ${labelOf(learner)} is joining` };
 
@@ -87,7 +87,7 @@ function holdForCopies(
     );
   const size = Math.max(wantedSize, seen.record?.voters ?? 0);
   if (voters.length >= size) return undefined;
-  const learner = joiningLearner(seen);
+  const learner = findJoiningLearner(seen);
   const count = `the cluster has ${voters.length} of ${size} voting members`;
   return hold(
     learner === undefined ? count : `${count} while learner ${labelOf(learner)} is joining`,
@@ -97,16 +97,11 @@ function holdForCopies(
 
 /** A joining machine goes first, then an unhealthy member, and then the last name, as in a StatefulSet. */
 function surplusOf(size: number, seen: Roster): Member | undefined {
-  const [voters, learner] = [votersOf(seen), joiningLearner(seen)];
+  const [voters, learner] = [votersOf(seen), findJoiningLearner(seen)];
   if (voters.length >= size && learner !== undefined) return learner;
   if (voters.length <= size) return undefined;
   const sorted = voters.toSorted(byName);
   return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
-}
-
-/** Any other learner belongs to an operator, and is never promoted by quorate. */
-function joiningLearner({ members, record }: Roster): Member | undefined {
-  return members.find((member) => member.isLearner && record !== undefined && sharesUrl(member, record));
 }
 
 function whyNeeded(member: Member, others: readonly Member[], healthy: readonly Member[]): string {

@@ -20,6 +20,8 @@ export interface ReturningMachine extends Newcomer {
   readonly rejoin: boolean;
   /** Whether the member was removed on purpose. */
   readonly hasLeft?: boolean;
+  /** Whether the member is a learner that stopped before it had received its own addition. */
+  readonly lacksLog?: boolean;
 }
 
 /** `removal` is what the cluster has said about this member, for the agent to remember. */
@@ -73,7 +75,11 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     const problem = `the data belongs to member ${formatId(data.nodeId)}, which was removed from the cluster`;
     return { ...unusable("member_removed", problem), removal: "removed" };
   }
-  if (!hasMoved(own, self)) return START;
+  if (!hasMoved(own, self))
+    // etcd knows its peers only from its log after a restart. It could not dial them, and so would never learn of its removal.
+    return self.lacksLog && own.isLearner
+      ? { type: "rejoin", reason: `learner ${labelOf(own)} stopped before it had received the log` }
+      : START;
   if (seen.liveness.get(own.id)?.type === "alive") return rejectCopy(own);
   // In some releases of etcd, an update of the peer URLs also makes a learner look like a voter.
   if (own.isLearner)

@@ -1,5 +1,6 @@
 /** Judges from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 import type { Survey } from "./survey.ts";
+import type { LearnerWatch } from "./turnover/watch-learner.ts";
 
 /** `sinceMs` is the `endMs` of the survey after which the member has sent nothing. It is a time, not a duration. */
 export type Liveness =
@@ -15,6 +16,8 @@ export interface TimedSurvey extends Survey {
 export interface Observation extends TimedSurvey {
   /** Has an entry for every member. */
   readonly liveness: ReadonlyMap<bigint, Liveness>;
+  /** Recent evidence about the learner that the record names. */
+  readonly learner?: LearnerWatch | undefined;
 }
 
 /** A longer gap between two surveys restarts the observation, because the quorum may have been lost during it. */

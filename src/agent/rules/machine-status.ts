@@ -147,13 +147,21 @@ export interface MemberStatus {
   readonly revision?: number | undefined;
   /** The index of the last log entry that it has applied. */
   readonly appliedIndex?: number | undefined;
+  /** The size of its database, and of the snapshot that it is receiving. */
+  readonly snapshotBytes?: number | undefined;
   /** Counted since the member started, by the peer's ID. */
   readonly traffic?:
-    | Readonly<Record<"receivedBytes" | "sendFailures", Readonly<Record<string, number>>>>
+    | {
+        readonly receivedBytes: CountsByPeer;
+        readonly sendFailures: CountsByPeer;
+        readonly roundTripSeconds?: CountsByPeer | undefined;
+      }
     | undefined;
   /** The member's certificate that expires first. */
   readonly certificate?: { readonly file: string; readonly from: number; readonly until: number } | undefined;
 }
+
+type CountsByPeer = Readonly<Record<string, number>>;
 
 export interface ClusterMembers {
   readonly clusterId: string;

@@ -7,13 +7,15 @@ import type { MemberStatus } from "./machine-status.ts";
 
 /** A page has up to 200 KB and is read every few seconds, so it is searched only once. */
 const WANTED_LINES =
-  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent)).*/g;
+  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent|round_trip_time_seconds_sum)).*/g;
 
 export interface PeerTraffic {
   readonly isLeader: boolean;
   /** Counted since the member started. A peer that has sent nothing is absent. */
   readonly receivedBytes: ReadonlyMap<bigint, number>;
   readonly sendFailures: ReadonlyMap<bigint, number>;
+  /** A sum that stays 0 until one of the member's own calls to that peer has succeeded. */
+  readonly roundTripSeconds?: ReadonlyMap<bigint, number> | undefined;
 }
 
 /** @returns undefined unless the text is the metrics of the member `id`. A load balancer may serve another member's. */
@@ -34,6 +36,7 @@ export function parseMemberMetrics(page: string, id: bigint): MemberStatus | und
     traffic: {
       receivedBytes: readSeries(metrics, "etcd_network_peer_received_bytes_total", "From"),
       sendFailures: readSeries(metrics, "etcd_network_peer_sent_failures_total", "To"),
+      roundTripSeconds: readSeries(metrics, "etcd_network_peer_round_trip_time_seconds_sum", "To"),
     },
   };
 }
@@ -45,6 +48,7 @@ export function toPeerTraffic(status: MemberStatus | undefined): PeerTraffic | u
     isLeader: status.role === "leader",
     receivedBytes: toCounters(status.traffic.receivedBytes),
     sendFailures: toCounters(status.traffic.sendFailures),
+    roundTripSeconds: status.traffic.roundTripSeconds && toCounters(status.traffic.roundTripSeconds),
   };
 }
 

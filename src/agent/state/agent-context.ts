@@ -30,6 +30,8 @@ export interface AgentContext {
   readonly lineage: () => Lineage | undefined;
   /** The generation of the member's cluster. Undefined until a lineage or a report has named it. */
   readonly generation: () => number | undefined;
+  /** How many learners this machine has started in that cluster since it last had a vote. */
+  readonly countUnpromoted: (clusterId: string | undefined) => number;
   /** The other members' present peer URLs, once the cluster has called this machine and lists its member elsewhere. */
   readonly introducedUrls: readonly string[] | undefined;
   /** The upkeep keeps this current for the machine's status. */

@@ -5,7 +5,7 @@ import type { InspectionQuery } from "../ports/agent-api.ts";
 import type { Machine } from "../ports/machine.ts";
 import type { MemberProcess } from "../ports/member-program.ts";
 import type { AskAgent } from "../ports/network.ts";
-import { rememberMember } from "../rules/agent-state.ts";
+import { countUnpromoted, rememberMember } from "../rules/agent-state.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { toDataStatus } from "../rules/data-status.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
@@ -87,6 +87,9 @@ export class LocalMachine implements AgentContext {
       (member?.memberId === this.#identify()?.memberId ? member?.generation : undefined)
     );
   };
+
+  readonly countUnpromoted: AgentContext["countUnpromoted"] = (clusterId) =>
+    countUnpromoted(this.store.current, clusterId);
 
   readonly getFault: AgentContext["getFault"] = (kind) => this.#faults.get(kind);
 

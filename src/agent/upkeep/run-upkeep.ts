@@ -10,6 +10,7 @@ import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { abbreviateToken } from "#wire/signed/messages.ts";
+import { createLearnerProbe } from "../membership/checks/probe-learner.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
@@ -22,6 +23,7 @@ import { waitLog } from "../support/wait-log.ts";
 import { HealthWatch } from "./health-watch.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
+import { removeStalledLearners } from "./remove-stalled-learners.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import { watchHealing } from "./watch-healing.ts";
 
@@ -106,6 +108,9 @@ class UpkeepRun {
         this.#retry("promote this member", () => this.#promote(started)),
         this.#retry("take backups", () => ports.backUp(identity)),
         this.#retry("keep room in the database", () => this.#keepSpace(started)),
+        this.#retry("watch a new learner", () =>
+          removeStalledLearners(this.#context, identity, this.#signal),
+        ),
       ]);
     });
     await stopped;
@@ -199,9 +204,10 @@ class UpkeepRun {
     const { machine, askAgent } = this.#context;
     const clock = this.#clock;
     const cluster = machine.openMembers(askAgent, this.#signal).openCluster(location);
+    const probe = createLearnerProbe(this.#context, formatId(location.id), this.#signal);
     const replacement = own.isLearner
-      ? new Replacement(cluster, clock, machine.logger)
-      : new Replacement(cluster, { now: clock.now, sleep: () => clock.sleep(RETRY_MS) }, silentLogger);
+      ? new Replacement(cluster, clock, machine.logger, probe)
+      : new Replacement(cluster, { now: clock.now, sleep: () => clock.sleep(RETRY_MS) }, silentLogger, probe);
     await closing(cluster, this.#signal, () => replacement.finish(own)).catch((error: unknown) => {
       if (own.isLearner || !(error instanceof RefusedError)) throw error;
     });

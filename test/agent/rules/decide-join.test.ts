@@ -11,6 +11,7 @@ const ALIVE: Liveness = { type: "alive", reason: "answers" };
 const UNKNOWN: Liveness = { type: "unknown", reason: "is unknown" };
 const silent = (ms: number): Liveness => ({ type: "silent", sinceMs: -ms });
 const DEAD = silent(AFTER_MS);
+const REACHED = { id: 0n, atMs: 0, unreached: undefined, stalledMs: 0, appliedIndex: 0, snapshotBytes: 0 };
 
 const member = (at: number, isLearner = false): Member => ({
   id: BigInt(at),
@@ -38,6 +39,7 @@ function observation(states: readonly Liveness[], learner = -1): Observation {
     startMs: 0,
     endMs: 0,
     liveness: new Map(states.map((state, at) => [BigInt(at), state])),
+    learner: { ...REACHED, id: BigInt(learner) },
   };
 }
 
@@ -272,6 +274,19 @@ test("a learner is promoted only if the record names it, and it has started and 
     type: "wait",
     reason: "learner url0,url7 (0) is joining",
   });
+});
+
+test("a learner that the voters do not reach is not promoted, and is removed in the end unless an operator added it", () => {
+  const record = { ...member(0), step: "promote", voters: 0 } as const;
+  const seen = { ...observation([ALIVE, ALIVE, ALIVE], 0), record };
+  const learner = { ...REACHED, unreached: "m1 cannot reach url0", stalledMs: 29_999 };
+  const stalled = { ...seen, learner: { ...learner, stalledMs: 30_000 } };
+  expect(outcome(newcomer(), { ...seen, learner: undefined })).toBe("wait");
+  expect(outcome(newcomer(), { ...seen, learner })).toBe("wait");
+  expect(outcome(newcomer(), stalled)).toBe("remove m0");
+  expect(outcome(newcomer({ replaceAfterMs: 30_001 }), stalled)).toBe("wait");
+  expect(outcome(newcomer(), { ...stalled, record: undefined })).toBe("wait");
+  expect(outcome(newcomer(), { ...stalled, record: { ...record, step: "done" } })).toBe("wait");
 });
 
 test("all machines remove the lowest ID among members that are equally dead", () => {

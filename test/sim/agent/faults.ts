@@ -33,6 +33,15 @@ function reboot(change: (host: Host) => Host): (scene: Scene) => void {
   };
 }
 
+/** It takes the first place that is free. @param spoil Returns the repair. */
+function addUnfitHost(world: World, spoil: (host: Host) => () => unknown): void {
+  if (world.hosts.length >= HOSTS_MAX) return;
+  const host = world.addHost();
+  host.repair = spoil(host);
+  host.flags.joinOnly = true;
+  host.powerOn();
+}
+
 const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknown>> = {
   powerCut({ some, later }) {
     for (const each of some) {
@@ -127,6 +136,16 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
       host.version = version;
       host.powerOff().powerOn();
     });
+  },
+  // Unless a recovery needs them, nobody repairs these two machines, so the cluster must heal in spite of them.
+  brokenImage({ world }) {
+    addUnfitHost(world, ({ conditions }) => {
+      conditions.add("crashesLater");
+      return () => conditions.delete("crashesLater");
+    });
+  },
+  peerPortClosed({ world }) {
+    addUnfitHost(world, (host) => world.network.closePeerPortOnceAdded(host));
   },
   proxied: suffer("proxied"),
   leave({ world, host, some }) {

@@ -32,7 +32,12 @@ export function followAdvice(
 /** Follows the messages with which agents exit, and empties one of two disks that run the same member. */
 export function repairMachines({ hosts }: World): void {
   for (const host of hosts) {
-    const { rejection, flags } = host;
+    const { rejection, flags, volume } = host;
+    // A recovery has chosen this machine, and no other can take its place.
+    if (volume.data?.cluster.first.members.some(({ id }) => id === volume.data?.memberId)) {
+      host.repair?.();
+      host.repair = undefined;
+    }
 
     const twin = host.member && hosts.find((other) => other !== host && other.member?.id === host.member?.id);
     twin?.powerOff().powerOn();
@@ -51,7 +56,7 @@ export function addMachines(world: World, leader: EtcdMember | undefined): void 
       cluster !== undefined &&
       cluster !== leader.data.cluster &&
       !leader.data.cluster.recovery?.order.replaces.includes(cluster.id);
-    return !hasLeft(host) && !isRival;
+    return !hasLeft(host) && !isRival && host.repair === undefined;
   };
   const wanted = Math.max(world.size, leader === undefined ? 0 : listVoters(leader.data.last).length);
   for (let count = world.hosts.filter(isUsable).length; count < wanted; count++) world.addHost().powerOn();

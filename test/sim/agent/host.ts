@@ -15,7 +15,11 @@ import { type Place, Process } from "./process.ts";
 import { Volume } from "./volume.ts";
 import type { World } from "./world.ts";
 
-/** `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected. */
+/**
+ * `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected.
+ * `crashesLater`: the member talks to its peers for some seconds, but applies nothing and then crashes.
+ * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
+ */
 export type Condition =
   | "lagging"
   | "unreadable"
@@ -23,6 +27,8 @@ export type Condition =
   | "crashLoop"
   | "brokenProgram"
   | "hidesVersion"
+  | "crashesLater"
+  | "needsSnapshot"
   | "diskFull"
   | "littleSpace"
   | "littleWalSpace"
@@ -54,6 +60,8 @@ export class Host implements Place {
   backups: Backup[] | undefined;
   backupKeep: Retention;
   isOn = false;
+  /** Set while it has a fault that keeps it from becoming a voter, and that the end of the faults does not repair. */
+  repair: (() => unknown) | undefined;
   pausedUntilMs = 0;
   clockAheadMs = 0;
   agent:

@@ -8,6 +8,7 @@ import { ATTACKER_ADDRESS, ATTACKER_URL } from "./attacker.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import { parseId, toMember } from "./etcd/log.ts";
+import type { Host } from "./host.ts";
 import type { Place, Process } from "./process.ts";
 import { TRAP_HOST } from "./service.ts";
 import type { World } from "./world.ts";
@@ -39,6 +40,15 @@ export class Network {
   /** Separates these places from all others. @returns a function that ends the partition. */
   partition(...side: readonly Place[]): () => void {
     return this.block((from, to) => side.includes(from) !== side.includes(to));
+  }
+
+  /** Lets the machine pass its checks, and closes its peer port from its first addition on. @returns a function that opens it. */
+  closePeerPortOnceAdded(host: Host): () => void {
+    let isClosed = false;
+    return this.block((_from, to, port) => {
+      isClosed ||= host.admittedTo !== undefined || host.volume.data !== undefined;
+      return isClosed && to === host && port === "member";
+    });
   }
 
   hasRoute(from: Place, to: Place, port: Port): boolean {
@@ -73,6 +83,7 @@ export class Network {
         await this.#dial(process, [url]);
         const member = this.findListener(process.place, url);
         if (member === undefined) return this.#isHeld(process.place, url) ? OTHER_PROGRAM : TIMED_OUT;
+        if (member.isActive && member.host !== process.place) member.data.cluster.reachedUrls.add(url);
         return member.isActive
           ? { type: "member", clusterId: member.data.cluster.id }
           : { type: "listening" };

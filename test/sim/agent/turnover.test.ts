@@ -1,7 +1,9 @@
 import { describe, expect, test } from "vitest";
+import type { Cluster } from "./etcd/cluster.ts";
 import { listVoters } from "./etcd/log.ts";
 import { Operator } from "./operator.ts";
 import { foundingStory, story } from "./script.ts";
+import type { World } from "./world.ts";
 
 describe("quorate leave", () => {
   test(
@@ -136,5 +138,88 @@ describe("a machine with another version of etcd", () => {
       expect(world.clusters).toEqual([]);
       m3.version = "3.5.16";
     }),
+  );
+});
+
+describe("a learner", () => {
+  const settings = { rejoin: false, replaceAfterMs: 60_000 };
+  const listLearners = ({ committed }: Cluster) => committed.members.filter(({ isLearner }) => isLearner);
+  const awaitLearner = async (world: World, cluster: Cluster): Promise<string | undefined> => {
+    expect(await world.waitFor(() => listLearners(cluster).length > 0, 120_000)).toBe(true);
+    return listLearners(cluster)[0]?.id;
+  };
+
+  test.for(["after its checks", "while no agent answers", "after the voters have reached it"])(
+    "whose peer port is closed %s is removed without a vote, and joins by itself once the port is open",
+    (when) =>
+      story(async ({ world, operator, wait }, first) => {
+        const { network } = world;
+        await operator.leave("m3");
+        if (when === "while no agent answers") network.block((_from, _to, port) => port === "agent");
+        const host = world.addHost().powerOn();
+        host.conditions.add("lagging");
+        const isLate = when === "after the voters have reached it";
+        if (isLate) await wait(15);
+        const open = network.closePeerPortOnceAdded(host);
+        host.conditions.clear();
+        const id = await awaitLearner(world, first);
+        await wait(40);
+        expect(listLearners(first)).toMatchObject([{ id }]);
+        await wait(50);
+        expect(first.committed.removedIds).toContain(id);
+        await wait(300);
+        expect(listVoters(first.committed)).toHaveLength(2);
+        open();
+      }, settings)(),
+  );
+
+  test.for(["crashesLater", "crashLoop", "needsSnapshot"] as const)(
+    "that is stuck (%s) gives way to a good machine, and so does a second one",
+    (condition) =>
+      story(async ({ world, operator, wait }, first) => {
+        await operator.leave("m3");
+        for (const host of [world.addHost(), world.addHost()]) {
+          host.powerOn().conditions.add(condition);
+          if (condition === "needsSnapshot") world.network.closePeerPortOnceAdded(host);
+        }
+        await wait(200);
+        const good = world.addHost().powerOn();
+        await wait(180);
+        expect(listVoters(first.committed).map(({ name }) => name)).toContain(good.name);
+      }, settings)(),
+  );
+
+  test.for([false, true])(
+    "that slowly receives a snapshot keeps its place (closed agent's port: %s)",
+    (isClosed) =>
+      story(async ({ world, operator, wait }, first) => {
+        await operator.leave("m3");
+        const host = world.addHost().powerOn();
+        host.conditions.add("needsSnapshot");
+        world.network.block((_from, to, port) => isClosed && to === host && port === "agent");
+        const id = await awaitLearner(world, first);
+        world.addHost().powerOn();
+        await wait(300);
+        host.conditions.clear();
+        await wait(20);
+        expect(listVoters(first.committed).map((voter) => voter.id)).toContain(id);
+      }, settings)(),
+  );
+
+  test(
+    "that an operator has added is left alone",
+    story(async ({ world, getLeader, wait }, first) => {
+      const learner = {
+        id: world.createId(),
+        name: "",
+        peerUrls: ["http://x:2380"],
+        clientUrls: [],
+        isLearner: true,
+      };
+      const { members } = first.committed;
+      getLeader().propose({ members: [...members, learner] });
+      await wait(200);
+      expect(listLearners(first)).toEqual([learner]);
+    }, settings),
   );
 });

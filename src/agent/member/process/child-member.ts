@@ -10,6 +10,7 @@ import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
 import { readMemberStatus } from "../member-status.ts";
+import { measureSnapshots } from "./measure-snapshots.ts";
 import { stopProcesses } from "./orphan.ts";
 import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
 
@@ -53,9 +54,10 @@ export class ChildMember implements MemberProcess {
     });
   }
 
-  readStatus(): Promise<MemberStatus> {
+  async readStatus(): Promise<MemberStatus> {
     this.#findDescendants();
-    return readMemberStatus(this.#settings, new AbortController().signal);
+    const status = await readMemberStatus(this.#settings, new AbortController().signal);
+    return { ...status, snapshotBytes: measureSnapshots(this.#settings.member) };
   }
 
   /** etcd and the node both hand over the leadership when they get SIGTERM, which needs no login. */

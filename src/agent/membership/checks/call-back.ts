@@ -4,6 +4,7 @@ import type { Machine } from "#agent/ports/machine.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { type Contact, listAgentAddresses, toContact } from "#agent/rules/contact.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
+import type { PeerAnswer } from "#agent/rules/machine-survey.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import { EnvironmentError, isExpected } from "#lib/errors.ts";
 
@@ -20,15 +21,22 @@ export async function callBack(
 ): Promise<CallBackResult> {
   const callPeerPort = async (url: string): Promise<string | undefined> => {
     const answer = await agents.probePeer(url, signal);
+    if (caller.clusterId !== undefined) return describeLearner(answer, caller.clusterId);
     // The caller's member does not run yet, so the right answer is that of another program.
     if (answer.type === "stranger" || answer.type === "listening") return undefined;
     return answer.type === "member" || answer.type === "certificate" ? "another member answers" : answer.text;
   };
   const [peerFailure, agentFailure] = await Promise.all([
     callEach(caller.peerUrls, callPeerPort),
-    callAgent(agents, caller, signal),
+    caller.clusterId === undefined ? callAgent(agents, caller, signal) : undefined,
   ]);
   return { peerFailure, agentFailure };
+}
+
+/** @returns why the answer is not that of a running member of the cluster. */
+function describeLearner(answer: PeerAnswer, clusterId: string): string | undefined {
+  if (answer.type === "member") return answer.clusterId === clusterId ? undefined : "another cluster answers";
+  return answer.type === "listening" ? "no response" : answer.text;
 }
 
 /** @param onStatus Gets the agent's answer. @returns why the machine's agent cannot be reached, or undefined if it answers. */
@@ -73,8 +81,11 @@ export async function checkReachable(
 ): Promise<void> {
   if (others.length === 0) return;
   const asked = others.slice(0, CALLS_MAX).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const request = { ...toContact(machine.contact), instance: machine.instance };
   const results = await machine.member.holdPeerPorts(() =>
-    withScope(signal, (scope) => Promise.all(asked.map((other) => askToCall(machine, other, scope)))),
+    withScope(signal, (scope) =>
+      Promise.all(asked.map((other) => askToCall(machine, other, request, scope))),
+    ),
   );
   signal.throwIfAborted();
   const answers = results?.filter((result) => result !== undefined) ?? [];
@@ -97,12 +108,13 @@ export async function checkReachable(
     });
 }
 
-async function askToCall(
+/** @returns undefined if the other agent is silent. */
+export async function askToCall(
   machine: Machine,
   other: Contact,
+  request: CallBackRequest,
   signal: AbortSignal,
 ): Promise<(CallBackResult & Pick<Contact, "name">) | undefined> {
-  const request = { ...toContact(machine.contact), instance: machine.instance };
   const calls = listAgentAddresses(other)
     .slice(0, CALLS_MAX)
     .map((address) => machine.agents.connect(address, signal).callBack(request));

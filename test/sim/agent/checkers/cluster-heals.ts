@@ -31,6 +31,7 @@ export async function checkHealing(world: World): Promise<void> {
       await repairCluster(world, operator, leader);
       if (!world.hosts.some(({ volume }) => volume.state.attempts.length > 0)) continue;
     }
+    for (const host of world.hosts) if (host.repair !== undefined) host.destroy();
     const cancel = time.after(40_000, () => operator.interrupt());
     command = followAdvice(
       world,

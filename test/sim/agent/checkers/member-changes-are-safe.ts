@@ -1,5 +1,6 @@
-/** A joining machine changes the members under the lock, after a fresh survey, one at a time, and removes only the dead. */
+/** A joining machine changes the members under the lock, after a fresh survey, one at a time, and removes only the dead or a stalled learner. */
 import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
+import { getStallLimitMs } from "#agent/rules/turnover/watch-learner.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";
@@ -82,18 +83,26 @@ export function checkReplacement(seen: Sighting, id: string): void {
   world.states.add(member?.isLearner ? "learner removed" : "voter replaced");
   if (member?.isLearner && member.peerUrls.includes(world.host(place.name).url)) return;
   const sinceMs = seen.atMs - world.settings.replaceAfterMs;
+  const isJoining = member?.isLearner === true && member.peerUrls[0] === seen.entry.record?.peerUrls[0];
   const isListening =
     world.network.findListener(place, member?.peerUrls[0])?.isActive === false &&
     seen.atMs === world.time.now;
-  world.check(
-    (seen.heardAtMs.get(id) ?? 0) <= sinceMs && !isListening,
-    "only-the-dead",
-    `${place.name} removes member ${id}, which was not dead`,
-  );
+  const isDead = (seen.heardAtMs.get(id) ?? 0) <= sinceMs && !isListening;
+  if (isJoining && !isDead) return checkStalled(seen, id);
+  world.check(isDead, "only-the-dead", `${place.name} removes member ${id}, which was not dead`);
   world.check(
     seen.quorumSinceMs <= sinceMs || place.pausedUntilMs > sinceMs,
     "with-a-quorum",
     `member ${id} was silent without a quorum`,
+  );
+}
+
+function checkStalled({ process: { world, place }, cluster, atMs }: Sighting, id: string): void {
+  world.states.add("stalled learner removed");
+  world.check(
+    atMs - (cluster.addedAtMs.get(id) ?? 0) >= getStallLimitMs(world.settings.replaceAfterMs),
+    "learner-has-time",
+    `${place.name} removes learner ${id} too early`,
   );
 }
 
@@ -107,5 +116,10 @@ export function checkPromotion(seen: Sighting, id: string): void {
   if (learner === undefined && seen.running.some(({ host }) => host.url === url))
     return world.reach("excused promotion: swapped address");
   world.check(learner !== undefined, "promoted-alive", `learner ${id} does not run`);
+  world.check(
+    seen.cluster.reachedUrls.has(url ?? ""),
+    "promoted-if-reached",
+    `no voter has reached learner ${id}`,
+  );
   world.check(learner?.hasForeignKeys !== true, "same-keys", `learner ${id} has another cluster's keys`);
 }

@@ -143,6 +143,8 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       if (last.members.some((each) => each.peerUrls[0] === peerUrls[0])) fail("the peer URL exists");
       if (world.settings.isStrict && voters.length < last.members.length) fail("too many learners");
       members = [...last.members, added];
+      this.#seen.cluster.addedAtMs.set(added.id, world.time.now);
+      this.#seen.cluster.reachedUrls.delete(host.url);
       return { members };
     });
     host.admittedTo = this.#seen.cluster;

@@ -18,6 +18,10 @@ export class Cluster {
   readonly hosts = new Set<Host>();
   /** When a leader last heard from each member. */
   readonly heardAtMs = new Map<string, number>();
+  /** The peer URLs at which a voter has reached a running learner, since that learner's addition. */
+  readonly reachedUrls = new Set<string>();
+  /** When each learner was added. */
+  readonly addedAtMs = new Map<string, number>();
   /** When a leader last had a quorum, and when the last outage ended that a survey cannot have missed. */
   quorumAtMs = 0;
   quorumSinceMs = 0;

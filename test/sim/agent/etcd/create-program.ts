@@ -51,6 +51,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       const member = new EtcdMember(host, process, data);
       host.member = member;
       if (countFreezes(host) > freezes) member.killDueAtMs = world.time.now;
+      member.isNew = initial?.type === "existing";
       member.hasForeignKeys = initial?.type === "existing" && world.strikes("foreignKeys", 400);
       if (member.hasForeignKeys) world.time.after(5000, () => (member.hasForeignKeys = false));
       return member;

@@ -18,6 +18,8 @@ const NOTICEABLE_MS = 6000;
 const LIVE_BYTES = 20_480;
 const WRITE_BYTES = 1000;
 
+const STUCK = ["lagging", "crashesLater", "needsSnapshot"] as const;
+
 export class EtcdMember implements MemberProcess {
   readonly host: Host;
   readonly data: Data;
@@ -28,11 +30,16 @@ export class EtcdMember implements MemberProcess {
   isReady = false;
   hasForeignKeys = false;
   isDefragmenting = false;
+  /** Whether it has just been added, and so knows its peers without a log. */
+  isNew = false;
   /** The end of its start, if a freeze has arrived during it. That attempt may be over before the agent can obey. */
   killDueAtMs: number | undefined;
   readonly #agent: Process;
   readonly #onExit: (exit: MemberExit) => void;
   readonly #received: Record<string, number> = {};
+  /** Like etcd's sum, an entry stays once a call to that learner has succeeded. */
+  readonly #roundTrips: Record<string, number> = {};
+  #snapshotBytes = 0;
   #contactAtMs = 0;
 
   constructor(host: Host, agent: Process, data: Data) {
@@ -43,6 +50,7 @@ export class EtcdMember implements MemberProcess {
     this.exited = promise;
     this.#onExit = resolve;
     this.#agent = agent;
+    if (host.has("crashesLater")) agent.after(3000, () => this.exit(2));
   }
 
   get id(): string {
@@ -71,7 +79,7 @@ export class EtcdMember implements MemberProcess {
         cluster: list,
         fault: { problem: "its certificate has expired", advice: "renew it" },
       };
-    if (!this.isReady) return { role: "starting", cluster: list };
+    if (!this.isReady) return { role: "starting", cluster: list, snapshotBytes: this.#snapshotBytes };
     const otherRole = this.leader === undefined ? "no-leader" : "follower";
     return {
       role: this.isLeader ? "leader" : otherRole,
@@ -84,7 +92,11 @@ export class EtcdMember implements MemberProcess {
       compactRevision: applied.compactRevision,
       revision: applied.revision,
       appliedIndex: applied.index,
-      traffic: { receivedBytes: { ...this.#received }, sendFailures: {} },
+      traffic: {
+        receivedBytes: { ...this.#received },
+        sendFailures: {},
+        roundTripSeconds: { ...this.#roundTrips },
+      },
     };
   }
 
@@ -121,6 +133,8 @@ export class EtcdMember implements MemberProcess {
     if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
     if (this.leader === undefined && random.chance(600)) this.campaign();
     this.#growDatabase();
+    if (!this.isReady && this.#isRemovedByPeers()) return this.exit(0);
+    this.#probeLearners();
     if (!this.isLeader) return;
     if (!data.cluster.isFull) this.#write();
     this.#replicate();
@@ -177,6 +191,32 @@ export class EtcdMember implements MemberProcess {
     this.host.note(`leads ${data.cluster.id} in term ${term}`);
   }
 
+  /** A new member dials the peers in its --initial-cluster, which reject it once it has been removed. */
+  #isRemovedByPeers(): boolean {
+    const { host, data, id } = this;
+    return (
+      this.isNew &&
+      host.world.hosts.some(
+        (other) =>
+          other.member?.data.cluster === data.cluster &&
+          other.member.data.applied.removedIds.includes(id) &&
+          host.world.network.hasRoute(host, other, "member"),
+      )
+    );
+  }
+
+  #probeLearners(): void {
+    const { data, host } = this;
+    for (const { id, isLearner, peerUrls } of data.applied.members) {
+      const learner =
+        isLearner && id !== this.id ? host.world.network.findMember(host, peerUrls[0]) : undefined;
+      if (learner === undefined) continue;
+      this.#roundTrips[id] = 0.001;
+      data.cluster.reachedUrls.add(learner.host.url);
+      if (this.isLeader && learner.host.has("needsSnapshot")) learner.#snapshotBytes++;
+    }
+  }
+
   #follow(leader: EtcdMember, term: number): void {
     this.leader = leader;
     this.data.term = term;
@@ -209,7 +249,7 @@ export class EtcdMember implements MemberProcess {
       this.#contactAtMs = time.now;
       for (const peer of peers) data.cluster.heardAtMs.set(peer.id, time.now);
     }
-    const current = peers.filter((peer) => peer === this || !peer.host.has("lagging"));
+    const current = peers.filter((peer) => peer === this || !STUCK.some((each) => peer.host.has(each)));
     for (const peer of current) if (!peer.isReady) this.#publish(peer);
     for (const peer of current) {
       peer.data.last = data.last;
@@ -259,7 +299,8 @@ export class EtcdMember implements MemberProcess {
   }
 
   #dials({ id, host }: EtcdMember): boolean {
-    const listed = this.data.applied.members.find((each) => each.id === id);
+    const { members } = this.isNew && !this.isReady ? this.data.cluster.committed : this.data.applied;
+    const listed = members.find((each) => each.id === id);
     return listed?.peerUrls[0] === host.url && host.world.network.hasRoute(this.host, host, "member");
   }
 }

@@ -1,0 +1,51 @@
+/** Collects the evidence for `watchLearner` from the voters, and from the learner's agent. */
+import { sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import type { Survey } from "#agent/rules/survey.ts";
+import type { Call } from "#agent/rules/turnover/watch-learner.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { withScope } from "#agent/support/with-scope.ts";
+import type { Member } from "#etcd/members/member.ts";
+import type { ProbeLearner } from "../replacement.ts";
+import { askToCall, callBack } from "./call-back.ts";
+
+/** The result throws only the signal's reason. */
+export function createLearnerProbe(
+  { machine, addresses, askAgent }: AgentContext,
+  clusterId: string,
+  signal: AbortSignal,
+): ProbeLearner {
+  return async (learner, seen) => {
+    const request = { name: learner.name, peerUrls: learner.peerUrls, instance: machine.instance, clusterId };
+    const voters = votersOf(seen).filter(({ id }) => seen.answering.has(id));
+    const ask = async (voter: Member, scope: AbortSignal): Promise<Call | undefined> => {
+      const result = sharesUrl(voter, machine.contact)
+        ? await callBack(machine.agents, request, scope)
+        : await askToCall(machine, addresses.withPort(voter), request, scope);
+      return result && { voter: voter.name, failure: result.peerFailure };
+    };
+    const [answers, status] = await Promise.all([
+      withScope(signal, (scope) => Promise.all(voters.map((voter) => ask(voter, scope)))),
+      askAgent(learner),
+    ]);
+    signal.throwIfAborted();
+    const calls = answers.filter((answer) => answer !== undefined);
+    return {
+      calls: calls.length > 0 ? calls : readProbes(learner, voters, seen),
+      position: status && (status.member ?? {}),
+    };
+  };
+}
+
+/**
+ * Every member calls its peers every four seconds, and records the time of a round trip once one has succeeded. That
+ * works without agents, but takes longer, and does not show that the calls have begun to fail since.
+ * Source: etcd `server/etcdserver/api/rafthttp/probing_status.go`.
+ */
+function readProbes(learner: Member, voters: readonly Member[], { traffic }: Survey): readonly Call[] {
+  return voters.flatMap(({ id, name }) => {
+    const roundTrips = traffic.get(id)?.roundTripSeconds;
+    if (roundTrips === undefined) return [];
+    const hasReached = (roundTrips.get(learner.id) ?? 0) > 0;
+    return { voter: name, failure: hasReached ? undefined : `${learner.peerUrls.join(",")} so far` };
+  });
+}

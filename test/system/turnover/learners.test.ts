@@ -1,0 +1,124 @@
+/** Real learners that the voters cannot reach, that keep crashing, or that are only slow. */
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
+import type { Host } from "#test/system/replacement/host.ts";
+
+const LONG = { timeout: 400_000 };
+const KINDS = [
+  ["etcd 3.5", etcd35],
+  ["quorate node", quorateNode],
+] as const;
+
+/** Founds a cluster of three, and lets one member leave. */
+async function openVacancy(context: TestContext, found = etcd35) {
+  const [lab, [kind, [{ etcdctl }]]] = openLab(context, both(found, both(etcd35, fleetsNeed)));
+  const fleet = await Fleet.open(lab, { etcdctl, hasTls: false });
+  const [first, second, third] = await fleet.found(kind, "1s");
+  await fleet.type(["leave", "--discovery", fleet.url, "--name", third.name]);
+  const findLearner = async () => (await fleet.members(first)).find(({ isLearner }) => isLearner);
+  const awaitLearner = () => eventually("a learner is added", findLearner, SLOW_POLL_MS);
+  const awaitRemoval = () =>
+    Promise.any([first, second].map(({ program }) => program.says(/has made no progress/)));
+  return { lab, kind, fleet, voters: [first, second] as const, awaitLearner, awaitRemoval };
+}
+
+function closePort(host: Host, port: number): Promise<void> {
+  return host.configure(
+    `nft 'table ip cut { chain input { type filter hook input priority 0; iif eth0 tcp dport ${port} drop; }; }'`,
+  );
+}
+
+test.for(KINDS)(
+  "%s behind a firewall is not promoted although no agent could tell it, and joins once the port is open",
+  LONG,
+  async ([, found], context) => {
+    const { kind, fleet, voters, awaitLearner, awaitRemoval } = await openVacancy(context, found);
+    for (const voter of voters) await closePort(voter, 2384);
+    const host = await fleet.provision(kind, "1s");
+    await closePort(host, 2380);
+    host.start();
+    await awaitLearner();
+    await awaitRemoval();
+    await host.program.says(/other machines may go first/);
+    expect(host.program.output).toContain("is not promoted until the voters reach it");
+    expect(host.program.output).not.toContain("promoted the learner");
+    await host.acceptAll();
+    await host.program.says(/promoted the learner/);
+    await fleet.settle([...voters, host]);
+  },
+);
+
+test(
+  "a learner that needs a snapshot, and whose port closes after its checks, gives way",
+  LONG,
+  async (context) => {
+    const { lab, kind, fleet, voters, awaitLearner, awaitRemoval } = await openVacancy(context);
+    await fleet.overflowLog(voters[0]);
+    const script = join(lab.dir, "closing-etcd");
+    const rule =
+      "table ip cut { chain input { type filter hook input priority 0; iif eth0 tcp dport 2380 drop; }; }";
+    const text = `#!/bin/sh
+case $ETCD_DATA_DIR in */trial/*) ;; *) PATH=$PATH:/usr/sbin nft '${rule}' ;; esac
+exec ${kind.etcd} "$@"
+`;
+    writeFileSync(script, text, { mode: 0o755 });
+    const blocked = await fleet.boot({ ...kind, etcd: script }, "1s");
+    await awaitLearner();
+    await awaitRemoval();
+    await blocked.program.says(/no peer reaches this machine/);
+    await fleet.settle([...voters, await fleet.boot(kind, "1s")]);
+    expect(blocked.program.output).not.toContain("promoted the learner");
+  },
+);
+
+test("a learner that crashes after every start does not keep a good machine out", LONG, async (context) => {
+  const { lab, kind, fleet, voters, awaitLearner } = await openVacancy(context);
+  const script = join(lab.dir, "crashing-etcd");
+  // The firewall keeps this learner from being promoted during the second for which it runs.
+  const text = `#!/bin/sh
+case $ETCD_DATA_DIR in */trial/*) exec ${kind.etcd} "$@" ;; esac
+exec timeout --foreground -s KILL 1 ${kind.etcd} "$@"
+`;
+  writeFileSync(script, text, { mode: 0o755 });
+  const broken = await fleet.provision({ ...kind, etcd: script }, "5m");
+  await closePort(broken, 2380);
+  for (const voter of voters) await closePort(voter, 2384);
+  let isOver = false;
+  const restarts = (async () => {
+    // oxlint-disable-next-line no-unmodified-loop-condition -- the test ends the loop
+    while (!isOver) await broken.start().exited;
+  })();
+  lab.onClose(() => void (isOver = true));
+  const { id } = await awaitLearner();
+  const good = await fleet.boot(kind, "5m");
+  await good.program.says(/waiting to join|added this machine/);
+  await good.program.says(/added this machine/);
+  await good.program.says(/promoted the learner/);
+  isOver = true;
+  await broken.crash();
+  await restarts;
+  await fleet.settle([...voters, good]);
+  expect(await fleet.members(good)).not.toContainEqual(expect.objectContaining({ id }));
+});
+
+test.for(KINDS)("%s keeps its place while a snapshot arrives slowly", LONG, async ([, found], context) => {
+  const { lab, kind, fleet, voters, awaitLearner } = await openVacancy(context, found);
+  for (let key = 0; key < 40; key++)
+    await fleet.etcdctl(voters, "put", `k${key}`, randomBytes(50_000).toString("hex"));
+  await fleet.overflowLog(voters[0]);
+  const host = await fleet.provision(kind, "1s");
+  const limit = `PATH=$PATH:/usr/sbin tc qdisc add dev ${host.name} root tbf rate 900kbit burst 16k latency 100ms`;
+  await lab.ok("sh", ["-c", limit], { place: fleet.hub });
+  host.start();
+  const learner = await awaitLearner();
+  const addedAtMs = performance.now();
+  await host.program.says(/promoted the learner/);
+  expect(performance.now() - addedAtMs).toBeGreaterThan(45_000);
+  expect((await fleet.members(voters[0])).map(({ id }) => id)).toContain(learner.id);
+});
