@@ -3,6 +3,7 @@
  * test/system/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
  * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces machines
  * (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore.
+ * With `--of upkeep`, a cluster must survive a small quota, rolling refreshes and a failing bucket by itself.
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
@@ -54,11 +55,11 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, and replacement and agent only --only",
-      ["nodes", "registry", "replacement", "agent"],
+      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, and upkeep all three",
+      ["nodes", "registry", "replacement", "agent", "upkeep"],
       "nodes",
     ),
-    only: text("The one replacement or agent run to make, such as 'etcd 3.5'", "", "NAME"),
+    only: text("The one replacement, agent or upkeep run to make, such as 'etcd 3.5' or quorate", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
     story: text("What happens to them: see test/system/v3-faults/shared-life.ts", "faults", "faults | life"),
     minutes: integer("How long in all", 2, 1, 100_000),
@@ -77,8 +78,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
   if (values.of === "registry") return soakRegistry(values.seed, values.minutes);
-  if (values.of === "replacement" || values.of === "agent")
-    return soakReplacement(values.of, values.only, LOGS, print);
+  if (values.of !== "nodes") return soakReplacement(values.of, values, LOGS, print);
   const { api, story, members, minutes, seconds, clients, keys } = values;
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);
   if (story !== "faults" && story !== "life")

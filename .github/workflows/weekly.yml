@@ -59,7 +59,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        flags: [--api v2, --api v3, --of registry, --of replacement]
+        flags:
+          - --api v2
+          - --api v3
+          - --of registry
+          - --of replacement
+          - --of upkeep --only 'etcd 3.5'
+          - --of upkeep --only quorate
     runs-on: ubuntu-24.04
     container: { image: "node:26-bookworm", options: --privileged --init }
     timeout-minutes: 120
@@ -67,6 +73,9 @@ jobs:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
       - run: git config --global --add safe.directory '*'
+      # SeaweedFS comes from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
       - run: bash .ci/install
       - run: npm ci
       # Each week tries other seeds.
@@ -82,7 +91,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tier: [interop, system]
+        script:
+          - test:interop
+          - test:system
+          - soak -- --of upkeep --only 'etcd 3.7' --minutes 30
     runs-on: ubuntu-24.04
     container: { image: "node:26-bookworm", options: --privileged --init }
     timeout-minutes: 90
@@ -90,6 +102,9 @@ jobs:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
       - run: git config --global --add safe.directory '*'
+      - if: startsWith(matrix.script, 'soak')
+        uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
       - run: bash .ci/install
       - name: Download the newest etcd 3.6 and 3.7
         working-directory: /opt
@@ -104,4 +119,4 @@ jobs:
             echo "ETCD_3$minor=$PWD/$name/etcd" >> "$GITHUB_ENV"
           done
       - run: npm ci
-      - run: npm run test:${{ matrix.tier }}
+      - run: npm run ${{ matrix.script }}

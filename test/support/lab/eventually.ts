@@ -11,14 +11,15 @@ export const SLOW_POLL_MS = 1600;
 /**
  * Calls `ask` until it returns a value other than undefined. `ask` must only read: a repeated change would hide the
  * failure of its first attempt.
- * @throws Error after PATIENCE_MS, with the last attempt's exception as its cause.
+ * @throws Error after `patienceMs`, with the last attempt's exception as its cause.
  */
 export async function eventually<T>(
   what: string,
   ask: () => Promise<T | undefined>,
   pauseMaxMs = POLL_MS,
+  patienceMs = PATIENCE_MS,
 ): Promise<T> {
-  const deadline = Date.now() + PATIENCE_MS;
+  const deadline = Date.now() + patienceMs;
   for (let attempt = 1; ; attempt++) {
     let cause: unknown;
     try {
@@ -27,7 +28,7 @@ export async function eventually<T>(
     } catch (error) {
       cause = error;
     }
-    if (Date.now() > deadline) throw new Error(`not within ${PATIENCE_MS} ms: ${what}`, { cause });
+    if (Date.now() > deadline) throw new Error(`not within ${patienceMs} ms: ${what}`, { cause });
     await pause(Math.min(attempt / PAUSE_STEPS, 1) * pauseMaxMs);
   }
 }

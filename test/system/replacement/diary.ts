@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import { type Fleet, PASSWORD } from "./fleet.ts";
+import type { Fleet } from "./fleet.ts";
 import type { Host } from "./host.ts";
 
 export interface Write {
@@ -11,9 +11,14 @@ export interface Write {
   /** In milliseconds since 1970. */
   readonly atMs: number;
   readonly revision: number;
+  /** The key that got a large value in the same transaction, if any, and that value's size. */
+  readonly overwrites: string | undefined;
+  readonly bytes: number;
 }
 
 export class Diary {
+  /** The recorded events, each with its longest time without writes. */
+  readonly events: { readonly name: string; readonly gapMs: number }[] = [];
   readonly #lab: Lab;
   readonly #fleet: Fleet;
   readonly #print: (line: string) => void;
@@ -29,32 +34,50 @@ export class Diary {
 
   /** The acknowledged writes so far. */
   get writes(): readonly Write[] {
-    const lines = (this.#writer?.output ?? "").matchAll(/^(written\S+) (\d+) (\d+)\n/gm);
-    return Array.from(lines, ([, key = "", ms, revision]) => ({
+    const lines = (this.#writer?.output ?? "").matchAll(/^(written\S+) (\d+) (\d+)(?: (\S+) (\d+))?\n/gm);
+    return Array.from(lines, ([, key = "", ms, revision, overwrites, bytes = 0]) => ({
       key,
       atMs: Number(ms),
       revision: Number(revision),
+      overwrites,
+      bytes: Number(bytes),
     }));
   }
 
-  async startWriting(pauseMs: number): Promise<void> {
-    const { tls, hub } = this.#fleet;
+  /** How often the cluster has begun to reject writes with NOSPACE. */
+  get alarms(): number {
+    return this.#writer?.output.match(/^nospace$/gm)?.length ?? 0;
+  }
+
+  /** @param valueBytes If set, each write also overwrites one of a few keys with a value of this size. */
+  async startWriting(pauseMs: number, valueBytes = 0): Promise<void> {
+    const { credentials, hub } = this.#fleet;
     const program = join(import.meta.dirname, "writer-program.ts");
-    const args = [program, this.#fleet.recordsOf("client"), String(pauseMs), ...(tls ? [PASSWORD] : [])];
-    const env = { NODE_EXTRA_CA_CERTS: tls?.ca ?? "" };
-    this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env });
+    const args = [program, this.#fleet.recordsOf("client"), String(pauseMs), String(valueBytes)];
+    this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env: credentials });
     await this.#writer.says(/written/);
+  }
+
+  async stopWriting(): Promise<void> {
+    await this.#writer?.stop();
+  }
+
+  /** Writes much more than usual until `wait` resolves. */
+  async burstUntil(wait: () => Promise<unknown>): Promise<void> {
+    this.#writer?.kill("SIGUSR2");
+    await wait();
+    this.#writer?.kill("SIGUSR2");
   }
 
   /** Writes as fast as the cluster allows, and calls `act` in the middle of that, after `count` writes. */
   async duringBurst(count: number, act: () => Promise<unknown>): Promise<void> {
     const wanted = this.writes.length + count;
-    this.#writer?.kill("SIGUSR2");
-    await eventually(`${count} more writes are acknowledged`, () =>
-      Promise.resolve(this.writes.length >= wanted || undefined),
-    );
-    await act();
-    this.#writer?.kill("SIGUSR2");
+    await this.burstUntil(async () => {
+      await eventually(`${count} more writes are acknowledged`, () =>
+        Promise.resolve(this.writes.length >= wanted || undefined),
+      );
+      await act();
+    });
   }
 
   /**
@@ -70,7 +93,9 @@ export class Diary {
     const times = this.writes.slice(Math.max(0, written - 1)).map(({ atMs }) => atMs);
     const gaps = times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs));
     const typed = this.#fleet.typed.splice(0).join("; ") || "nothing";
-    this.#print(row(name, seconds(healthyMs), gaps.length === 0 ? "-" : seconds(Math.max(...gaps)), typed));
+    const gapMs = Math.max(0, ...gaps);
+    this.events.push({ name, gapMs });
+    this.#print(row(name, formatSeconds(healthyMs), gaps.length === 0 ? "-" : formatSeconds(gapMs), typed));
     return hosts;
   }
 
@@ -88,4 +113,4 @@ function row(name: string, healthy: string, gap: string, typed: string): string 
   return `${name.padEnd(20)}${healthy.padStart(14)}${gap.padStart(16)}  ${typed}`;
 }
 
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

@@ -1,4 +1,6 @@
 /** A discovery service, one signed token, and the machines that boot with it. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { toMemberCommand } from "#test/interop/agent/under-join.ts";
 import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
@@ -21,7 +23,17 @@ type Tls = Certificate & { readonly ca: string };
 
 export interface FleetOptions {
   readonly etcdctl: string;
-  readonly hasTls: boolean;
+  /** With "derived", the machines get neither URLs nor certificates, and so use quorate's defaults. */
+  readonly hasTls: boolean | "derived";
+  /** Whether some machine is always busy with a backup, so that `settle` must allow the agents' job processes. */
+  readonly allowsJobs?: boolean;
+}
+
+interface ImageSettings {
+  /** Of `quorate join`. */
+  readonly flags: readonly string[];
+  readonly memberFlags?: readonly string[];
+  readonly env: Variables;
 }
 
 export interface ListedMember {
@@ -35,13 +47,14 @@ export class Fleet {
   /** The join URL. */
   readonly url: string;
   readonly domain: string;
+  /** With derived TLS, these are an application's credentials. */
   readonly tls: Tls | undefined;
-  /** etcdctl's variables, which the operator and all machines have. */
+  /** etcdctl's variables, which the operator has, and so do all machines unless their TLS is derived. */
   readonly credentials: Variables;
   /** The commands of `type`, without the secret. */
   readonly typed: string[] = ["quorate new --signed"];
-  /** Further flags of `quorate join`, and further variables, for the machines that boot from now on. */
-  image: { readonly flags: readonly string[]; readonly env: Variables } = { flags: [], env: {} };
+  /** Further flags and variables for the machines that boot from now on. */
+  image: ImageSettings = { flags: [], env: {} };
   readonly #lab: Lab;
   readonly #service: Quorate;
   readonly #options: FleetOptions;
@@ -62,7 +75,11 @@ export class Fleet {
     this.url = url;
     this.domain = domain;
     this.tls = tls;
-    this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ETCDCTL_USER: `root:${PASSWORD}` };
+    const login =
+      tls !== undefined && this.isDerived
+        ? { ETCDCTL_CERT: tls.cert, ETCDCTL_KEY: tls.key }
+        : { ETCDCTL_USER: `root:${PASSWORD}` };
+    this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ...login };
   }
 
   static async open(lab: Lab, options: FleetOptions): Promise<Fleet> {
@@ -75,14 +92,14 @@ export class Fleet {
     const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
     const url = await service.newSignedToken();
     const domain = await service.domain(withoutSecret(url));
-    return new Fleet(
-      lab,
-      hub,
-      service,
-      [url, domain],
-      options,
-      options.hasTls ? await issue(lab, domain) : undefined,
-    );
+    let tls: Tls | undefined;
+    if (options.hasTls === "derived") tls = await deriveCredentials(lab, hub, url);
+    else if (options.hasTls) tls = await issue(lab, domain);
+    return new Fleet(lab, hub, service, [url, domain], options, tls);
+  }
+
+  get isDerived(): boolean {
+    return this.#options.hasTls === "derived";
   }
 
   /** Creates a machine with a new name, a new address and an empty disk. */
@@ -92,7 +109,7 @@ export class Fleet {
     const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, {
       args,
-      env: { ...this.credentials, ...this.image.env },
+      env: { ...(!this.isDerived && this.credentials), ...this.image.env },
     });
     await host.plugIn();
     return host;
@@ -179,7 +196,12 @@ export class Fleet {
 
   /** One member's own list, which needs neither a quorum nor a password. */
   async members(host: Host): Promise<readonly ListedMember[]> {
-    return JSON.parse(await this.#curl(`${this.urlOf(host, 2380)}/members`)) as ListedMember[];
+    const url = `${this.urlOf(host, 2380)}/members`;
+    if (!this.isDerived) return JSON.parse(await this.#curl(url)) as ListedMember[];
+    // The peer port takes only a machine's certificate, and only from that machine's address.
+    const [ca, identity] = [`${host.dataDir}/agent/tls/peer-ca.pem`, `${host.dataDir}/agent/tls/peer.pem`];
+    const args = ["-fsS", "--http1.1", "--max-time", "20", "--cacert", ca, "--cert", identity, url];
+    return JSON.parse(await this.#lab.ok("curl", args, { place: host })) as ListedMember[];
   }
 
   leaderAmong(hosts: readonly Host[]): Promise<Host> {
@@ -207,7 +229,8 @@ export class Fleet {
         names,
       );
       for (const host of hosts) {
-        const roles = host.processes().map((pid) => (pid === host.program.pid ? "agent" : "child"));
+        const lasting = host.processes().filter((pid) => !(this.#options.allowsJobs && isJob(pid)));
+        const roles = lasting.map((pid) => (pid === host.program.pid ? "agent" : "child"));
         expectSame(`the processes of ${host.name}`, roles, ["agent", "child"]);
       }
       for (const records of [this.recordsOf("server"), this.recordsOf("client")])
@@ -240,12 +263,17 @@ export class Fleet {
 
   #flags(host: Host): readonly string[] {
     const { tls } = this;
-    return [
+    const common = [
       `--name=${host.name}`,
       `--data-dir=${host.dataDir}`,
+      "--snapshot-count=1000",
+      ...(this.image.memberFlags ?? []),
+    ];
+    if (this.isDerived) return common;
+    return [
+      ...common,
       ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${this.urlOf(host)}`),
       ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${this.urlOf(host, 2380)}`),
-      "--snapshot-count=1000",
       "--bcrypt-cost=4",
       ...(tls === undefined ? [] : tlsFlags(tls)),
     ];
@@ -260,6 +288,14 @@ function tlsFlags({ ca, cert, key }: Tls): readonly string[] {
   return [...files, `--peer-trusted-ca-file=${ca}`, "--peer-client-cert-auth"];
 }
 
+async function deriveCredentials(lab: Lab, hub: Place, joinUrl: string): Promise<Tls> {
+  const dir = join(lab.dir, "application");
+  await lab.ok(QUORATE, ["credentials", `--discovery=${joinUrl}`, `--dir=${dir}`, "--wait=0s"], {
+    place: hub,
+  });
+  return { ca: join(dir, "ca.pem"), cert: join(dir, "cert.pem"), key: join(dir, "key.pem") };
+}
+
 async function issue(lab: Lab, domain: string): Promise<Tls> {
   const { ca, ...authority } = await makeAuthority(lab);
   const addresses = Array.from({ length: SECURE_HOSTS_MAX }, (_, at) => `IP:10.0.1.${at + 1}`);
@@ -272,6 +308,10 @@ async function issue(lab: Lab, domain: string): Promise<Tls> {
       ...addresses,
     ])),
   };
+}
+
+function isJob(pid: number): boolean {
+  return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("job-process");
 }
 
 /** quorate's own last lines on a machine, which etcd's log would otherwise bury. */

@@ -1,4 +1,7 @@
-/** Runs one cluster of each kind: `npm run soak -- --of replacement` through its whole life, and `--of agent` for its numbers. */
+/**
+ * Runs one cluster of each kind: `npm run soak -- --of replacement` through its whole life, `--of agent` for its numbers,
+ * and `--of upkeep` without anybody looking after it.
+ */
 import { join } from "node:path";
 import { inspect } from "node:util";
 import {
@@ -14,6 +17,7 @@ import { Lab } from "#test/support/lab/lab.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { measureAgent } from "./measure-agent.ts";
+import { UpkeepSoak } from "./upkeep/upkeep-soak.ts";
 import { describeLife, type LifeOptions, liveWholeLife } from "./whole-life.ts";
 
 const WRITE_PAUSE_MS = 100;
@@ -31,18 +35,32 @@ const MATRIX: readonly (readonly [name: string, needs: readonly Found<EtcdBinari
   ["etcd 3.7 with TLS and auth", [etcd37], true],
 ];
 
-/** @param only The name of one run, or empty for all. @returns the exit code, which is 1 if nothing could run. */
+const UPKEEP_RUNS = ["etcd 3.5", "etcd 3.7", "quorate"];
+
+interface SoakOptions {
+  /** The name of one run, or empty for all. */
+  readonly only: string;
+  /** Only upkeep uses the time and the seed. */
+  readonly minutes: number;
+  readonly seed: number;
+}
+
+/** @returns the exit code, which is 1 if nothing could run. */
 export async function soakReplacement(
-  subject: "replacement" | "agent",
-  only: string,
+  subject: "replacement" | "agent" | "upkeep",
+  options: SoakOptions,
   logs: string,
   print: (line: string) => void,
 ): Promise<number> {
+  const { only, minutes, seed } = options;
   const passed: boolean[] = [];
-  const runs = MATRIX.filter(([, needs]) => subject === "replacement" || needs !== MIXED);
-  const tools = subject === "replacement" ? [fleetsNeed, seaweedfs] : [fleetsNeed];
+  const runs = MATRIX.filter(([name, needs]) =>
+    subject === "upkeep" ? UPKEEP_RUNS.includes(name) : subject === "replacement" || needs !== MIXED,
+  );
+  const tools = { replacement: [seaweedfs], agent: [], upkeep: [seaweedfs, etcd34] }[subject];
+  const more = subject === "upkeep" ? ` --minutes ${minutes} --seed ${seed}` : "";
   for (const [name, needs, isSecure = false] of runs.filter(([each]) => only === "" || each === only)) {
-    const missing = [...tools, ...needs].find((need) => need.type === "missing");
+    const missing = [fleetsNeed, ...tools, ...needs].find((need) => need.type === "missing");
     if (missing !== undefined) {
       print(`${name}: skipped, because ${missing.reason}`);
       continue;
@@ -52,12 +70,13 @@ export async function soakReplacement(
     print(`\n${name}`);
     try {
       if (subject === "replacement") await checkWholeLife(lab, { kinds, isSecure, print });
+      else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options, print);
       else for (const kind of kinds) await measureAgent(lab, { kind, isSecure, print });
       passed.push(true);
     } catch (error) {
       lab.saveOutputs(join(logs, name));
       print(
-        `${name}: ${inspect(error)}\nwhole logs: ${join(logs, name)}\nagain: npm run soak -- --of ${subject} --only '${name}'`,
+        `${name}: ${inspect(error)}\nwhole logs: ${join(logs, name)}\nagain: npm run soak -- --of ${subject} --only '${name}'${more}`,
       );
       passed.push(false);
     } finally {
@@ -81,4 +100,18 @@ async function checkWholeLife(
   });
   options.print(describeLife(life));
   if (life.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: life.lost });
+}
+
+async function checkUpkeep(
+  lab: Lab,
+  kind: EtcdBinaries,
+  { minutes, seed }: SoakOptions,
+  print: (line: string) => void,
+): Promise<void> {
+  // etcd 3.7 is too new for a cluster of 3.5, and etcd 3.4 is too old for all three kinds.
+  const wrong = kind.version.startsWith("3.5.") && etcd37.type === "found" ? etcd37 : etcd34;
+  if (wrong.type === "missing" || seaweedfs.type === "missing") throw new Error("a program is missing");
+  const options = { kind, wrongVersion: wrong.value, weed: seaweedfs.value, minutes, seed, print };
+  const soak = await UpkeepSoak.open(lab, options);
+  await soak.run();
 }

@@ -1,54 +1,93 @@
 /**
  * Writes new keys through every member that DNS lists, and prints `KEY TIME REVISION` for each acknowledged write.
  * Each member has its own loop, so a gap in the output is the cluster's, and not that of a client's failover.
- * SIGUSR2 turns the pause between two writes off, and on again.
+ * With a value size, the same transaction overwrites one of a few other keys, and the line ends with `KEY BYTES`.
+ * SIGUSR2 begins a burst, and ends it again. The credentials are in etcdctl's variables.
  */
 import { resolveSrv } from "node:dns/promises";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import http, { type IncomingMessage } from "node:http";
+import https from "node:https";
+import { json } from "node:stream/consumers";
 import { pause } from "../node-faults/pause.ts";
 
 const LOOKUP_MS = 1000;
 /** etcd would wait 7 s for a write that it has forwarded to a dead leader. */
 const WRITE_TIMEOUT_MS = 500;
 const LOGIN_TIMEOUT_MS = 5000;
+const OVERWRITTEN_KEYS = 16;
+/** A burst of large values is slow enough that a test can end it at a certain size of the database. */
+const LARGE_BURST = { pauseMs: 150, bytes: 64 * 1024 };
 
-const [records = "", pauseMs, password] = process.argv.slice(2);
+interface Answer {
+  readonly token?: string;
+  readonly header?: { readonly revision: string };
+  readonly message?: string;
+}
+
+const [records = "", pauseMs, valueBytes] = process.argv.slice(2);
+const password = process.env["ETCDCTL_USER"]?.split(":")[1];
+const tls = { ca: readNamedFile("CACERT"), cert: readNamedFile("CERT"), key: readNamedFile("KEY") };
 const scheme = records.includes("-ssl.") ? "https" : "http";
+const normal = { pauseMs: Number(pauseMs), bytes: Number(valueBytes) };
+const burst = normal.bytes === 0 ? { pauseMs: 0, bytes: 0 } : LARGE_BURST;
 const writing = new Set<string>();
 let listed: readonly string[] = [];
 let count = 0;
-let isBurst = false;
-process.on("SIGUSR2", () => (isBurst = !isBurst));
+let load = normal;
+/** Set during a NOSPACE alarm. Members learn of it one after the other, so only a later write proves its end. */
+let rejectedUpTo: number | undefined;
+process.on("SIGUSR2", () => (load = load === normal ? burst : normal));
 
-function post(url: string, body: object, token: string, timeoutMs: number): Promise<Response> {
+function readNamedFile(variable: string): Buffer | undefined {
+  const path = process.env[`ETCDCTL_${variable}`];
+  return path === undefined ? undefined : readFileSync(path);
+}
+
+/** `fetch` cannot present a certificate. */
+async function post(url: string, body: object, token: string, timeoutMs: number): Promise<Answer> {
   const headers = token === "" ? {} : { authorization: token };
-  return fetch(url, {
-    method: "POST",
-    headers,
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(timeoutMs),
-  });
+  const options = { method: "POST", headers, signal: AbortSignal.timeout(timeoutMs), ...tls };
+  const request = (scheme === "https" ? https : http).request(url, options);
+  request.on("error", () => {}).end(JSON.stringify(body));
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return (await json(response)) as Answer;
 }
 
 async function logIn(url: string): Promise<string> {
-  const response = await post(
-    `${url}/v3/auth/authenticate`,
-    { name: "root", password },
-    "",
-    LOGIN_TIMEOUT_MS,
-  );
-  return ((await response.json()) as { token?: string }).token ?? "";
+  const answer = await post(`${url}/v3/auth/authenticate`, { name: "root", password }, "", LOGIN_TIMEOUT_MS);
+  return answer.token ?? "";
+}
+
+/** @returns whether the write was acknowledged. */
+async function write(url: string, token: string): Promise<boolean> {
+  const { bytes } = load;
+  const number = ++count;
+  const overwritten = `large/${number % OVERWRITTEN_KEYS}`;
+  const key = `written/${number}`;
+  const put = { key: btoa(key) };
+  const large = { key: btoa(overwritten), value: btoa("".padEnd(bytes, key)) };
+  const [method, body] =
+    bytes === 0 ? ["put", put] : ["txn", { success: [{ requestPut: put }, { requestPut: large }] }];
+  const { header, message } = await post(`${url}/v3/kv/${method}`, body, token, WRITE_TIMEOUT_MS);
+  if (message?.includes("database space exceeded")) {
+    if (rejectedUpTo === undefined) process.stdout.write("nospace\n");
+    rejectedUpTo = count + listed.length;
+  }
+  if (header === undefined) return false;
+  if (rejectedUpTo !== undefined && number > rejectedUpTo) rejectedUpTo = undefined;
+  const more = bytes === 0 ? "" : ` ${overwritten} ${bytes}`;
+  process.stdout.write(`${key} ${Date.now()} ${header.revision}${more}\n`);
+  return true;
 }
 
 async function writeThrough(url: string): Promise<void> {
   writing.add(url);
-  for (let token = ""; listed.includes(url); await pause(isBurst ? 0 : Number(pauseMs))) {
+  for (let token = ""; listed.includes(url); await pause(load.pauseMs)) {
     try {
       if (password !== undefined) token ||= await logIn(url);
-      const key = `written/${count++}`;
-      const response = await post(`${url}/v3/kv/put`, { key: btoa(key) }, token, WRITE_TIMEOUT_MS);
-      const { header } = (await response.json()) as { header?: { revision: string } };
-      if (response.ok) process.stdout.write(`${key} ${Date.now()} ${header?.revision}\n`);
-      else token = "";
+      if (!(await write(url, token))) token = "";
     } catch {
       // A write without an acknowledgement may be lost.
     }
