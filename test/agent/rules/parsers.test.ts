@@ -5,6 +5,8 @@ import { parseMemberMetrics, toPeerTraffic } from "#agent/rules/peer-traffic.ts"
 
 const METRICS = `etcd_network_peer_received_bytes_total{From="b"} 1.234567e+06
 etcd_network_peer_sent_failures_total{To="c"} 7
+etcd_network_peer_round_trip_time_seconds_sum{To="b"} 0.002
+etcd_network_peer_round_trip_time_seconds_count{To="c"} 3
 etcd_server_id{server_id="a"} 1
 etcd_server_is_leader 1
 `;
@@ -16,6 +18,7 @@ test("peer traffic is parsed only from metrics that carry the expected member id
     isLeader: true,
     receivedBytes: new Map([[0xbn, 1_234_567]]),
     sendFailures: new Map([[0xcn, 7]]),
+    roundTripSeconds: new Map([[0xbn, 0.002]]),
   });
   expect(parsePeerTraffic(METRICS, 0xbn)).toBeUndefined();
   expect(parsePeerTraffic("404 page not found", 0xan)).toBeUndefined();
@@ -80,7 +83,7 @@ etcd_server_proposals_applied_total 9
     compactRevision: 5,
     revision: 2e12 + 7,
     appliedIndex: 9,
-    traffic: { receivedBytes: {}, sendFailures: {} },
+    traffic: { receivedBytes: {}, sendFailures: {}, roundTripSeconds: {} },
   });
   expect(parsePeerTraffic(page, 0xan)?.isLeader).toBe(false);
   expect(parseMemberMetrics(page.replace("has_leader 1", "has_leader 0"), 0xan)?.role).toBe("no-leader");

@@ -99,7 +99,13 @@ exec timeout --foreground -s KILL 1 ${kind.etcd} "$@"
   const good = await fleet.boot(kind, "5m");
   await good.program.says(/waiting to join|added this machine/);
   await good.program.says(/added this machine/);
-  await good.program.says(/promoted the learner/);
+  // Any waiting machine may promote it, even the broken one.
+  await eventually(
+    "the good machine votes",
+    async () =>
+      (await fleet.members(voters[0])).find(({ name, isLearner }) => name === good.name && !isLearner),
+    SLOW_POLL_MS,
+  );
   isOver = true;
   await broken.crash();
   await restarts;
@@ -113,12 +119,15 @@ test.for(KINDS)("%s keeps its place while a snapshot arrives slowly", LONG, asyn
     await fleet.etcdctl(voters, "put", `k${key}`, randomBytes(50_000).toString("hex"));
   await fleet.overflowLog(voters[0]);
   const host = await fleet.provision(kind, "1s");
-  const limit = `PATH=$PATH:/usr/sbin tc qdisc add dev ${host.name} root tbf rate 900kbit burst 16k latency 100ms`;
+  const limit = `PATH=$PATH:/usr/sbin tc qdisc add dev ${host.name} root tbf rate 850kbit burst 16k latency 100ms`;
   await lab.ok("sh", ["-c", limit], { place: fleet.hub });
   host.start();
   const learner = await awaitLearner();
-  const addedAtMs = performance.now();
+  await host.program.says(/receiving database snapshot/);
+  const startMs = performance.now();
+  await host.program.says(/received and saved database snapshot/);
+  // A learner without progress would have been removed after 30 seconds, and up to 10 more for the leader's polls.
+  expect(performance.now() - startMs).toBeGreaterThan(40_000);
   await host.program.says(/promoted the learner/);
-  expect(performance.now() - addedAtMs).toBeGreaterThan(45_000);
   expect((await fleet.members(voters[0])).map(({ id }) => id)).toContain(learner.id);
 });
