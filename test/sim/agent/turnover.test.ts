@@ -207,6 +207,23 @@ describe("a learner", () => {
   );
 
   test(
+    "that has its log, and crashes too often to count as silent, gives way to a good machine",
+    story(async ({ world, operator, wait }, first) => {
+      await operator.leave("m3");
+      const host = world.addHost().powerOn();
+      const open = world.network.closePeerPortOnceAdded(host);
+      await awaitLearner(world, first);
+      await wait(5);
+      host.powerOff().conditions.add("crashesLater");
+      host.powerOn();
+      const good = world.addHost().powerOn();
+      await wait(150);
+      expect(listVoters(first.committed).map(({ name }) => name)).toContain(good.name);
+      open();
+    }, settings),
+  );
+
+  test(
     "that an operator has added is left alone",
     story(async ({ world, getLeader, wait }, first) => {
       const learner = {
