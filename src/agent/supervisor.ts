@@ -146,7 +146,7 @@ export class Supervisor implements AgentApi {
   }
 
   callBack(caller: CallBackRequest): Promise<CallBackResult> {
-    return callBack(this.#machine.agents, caller, this.#life.signal);
+    return callBack(this.#machine, caller, this.#life.signal);
   }
 
   backUp(request: BackupRequest): Promise<ListedBackup> {

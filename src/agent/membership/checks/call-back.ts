@@ -4,9 +4,9 @@ import type { Machine } from "#agent/ports/machine.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { type Contact, listAgentAddresses, toContact } from "#agent/rules/contact.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import type { PeerAnswer } from "#agent/rules/machine-survey.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import { EnvironmentError, isExpected } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 
 /** Further machines are not asked, and further addresses of one machine are not called. */
 const CALLS_MAX = 8;
@@ -15,26 +15,40 @@ const ANSWER_MS = 6000;
 
 /** Implements `AgentApi.callBack`. */
 export async function callBack(
-  agents: AgentNetwork,
+  machine: Machine,
   caller: CallBackRequest,
   signal: AbortSignal,
 ): Promise<CallBackResult> {
+  const { agents } = machine;
+  const { clusterId } = caller;
+  if (clusterId !== undefined)
+    return {
+      peerFailure: await callEach(caller.peerUrls, (url) => callLearner(machine, url, clusterId, signal)),
+    };
   const callPeerPort = async (url: string): Promise<string | undefined> => {
     const answer = await agents.probePeer(url, signal);
-    if (caller.clusterId !== undefined) return describeLearner(answer, caller.clusterId);
     // The caller's member does not run yet, so the right answer is that of another program.
     if (answer.type === "stranger" || answer.type === "listening") return undefined;
     return answer.type === "member" || answer.type === "certificate" ? "another member answers" : answer.text;
   };
   const [peerFailure, agentFailure] = await Promise.all([
     callEach(caller.peerUrls, callPeerPort),
-    caller.clusterId === undefined ? callAgent(agents, caller, signal) : undefined,
+    callAgent(agents, caller, signal),
   ]);
   return { peerFailure, agentFailure };
 }
 
-/** @returns why the answer is not that of a running member of the cluster. */
-function describeLearner(answer: PeerAnswer, clusterId: string): string | undefined {
+/** @returns why no running member of the cluster answers at the URL. */
+async function callLearner(
+  machine: Machine,
+  url: string,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  // etcd compares a caller's address with its certificate, and only the member's own lists all addresses of this machine.
+  const asMember = machine.openMembers(() => Promise.resolve(undefined), signal);
+  const [views, answer] = await Promise.all([asMember.views([url]), machine.agents.probePeer(url, signal)]);
+  if (views.some((view) => formatId(view.clusterId) === clusterId)) return undefined;
   if (answer.type === "member") return answer.clusterId === clusterId ? undefined : "another cluster answers";
   return answer.type === "listening" ? "no response" : answer.text;
 }

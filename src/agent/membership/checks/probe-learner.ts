@@ -19,7 +19,7 @@ export function createLearnerProbe(
     const voters = votersOf(seen).filter(({ id }) => seen.answering.has(id));
     const ask = async (voter: Member, scope: AbortSignal): Promise<Call | undefined> => {
       const result = sharesUrl(voter, machine.contact)
-        ? await callBack(machine.agents, request, scope)
+        ? await callBack(machine, request, scope)
         : await askToCall(machine, addresses.withPort(voter), request, scope);
       return result && { voter: voter.name, failure: result.peerFailure };
     };
