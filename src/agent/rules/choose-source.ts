@@ -202,7 +202,9 @@ function listOriginals(
   const isKnown = machines.some(({ lineage }) => isReplaced(lineage, backup.clusterId));
   const unmoved = listed.find(
     ({ clusterId, generation }) =>
-      generation < backup.generation && [...heldIds, reportedId].includes(clusterId),
+      clusterId !== backup.clusterId &&
+      generation <= backup.generation &&
+      [...heldIds, reportedId].includes(clusterId),
   );
   const original = (isKnown ? undefined : unmoved) ?? findOriginal(backup, listed);
   return sources.filter((source) => source.backup !== undefined && source.clusterId === original?.clusterId);

@@ -37,6 +37,7 @@ test("backup --now puts the last write into every destination, with TLS and user
     { name: "b", env: cluster.backupEnv },
     { name: "c", kind: node, env: { QUORATE_BACKUP_TO: own } },
   );
+  for (const folder of [cluster.backups, own]) await awaitBackup(folder, 1);
   await enableUsers(cluster, a);
   await cluster.service.program.stop("SIGKILL");
 
