@@ -99,21 +99,34 @@ test("a full database with a dead member gets room, and the member is then repla
   expect(await cluster.etcdctl(d, "put", "after", "alarm")).toBe("OK");
 });
 
+test("a learner that fills up while it replays the log becomes a voter and gets room", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await DefaultCluster.open(lab, etcd, 2);
+  const [a, b] = await cluster.found(["a", "b"]);
+  for (let count = 0; count < 30; count++) await cluster.etcdctl(a, "put", "large", VALUE);
+  await cluster.etcdctl(a, "compaction", "--physical", "31");
+  await cluster.etcdctl(a, "defrag", "--cluster");
+  expect(await cluster.operate("token", "resize", "3")).toMatchObject({ code: 0 });
+
+  const c = cluster.start("c", { etcdFlags: [QUOTA] });
+  await Promise.any([a, b].map(({ program }) => program.says(/promoted a learner whose database is full/)));
+  await c.program.says(DEFRAGMENTED);
+  await reported(cluster.joinUrl, "a", "b", "c");
+  await awaitHealthy(cluster);
+  expect(await cluster.etcdctl(c, "put", "after", "alarm")).toBe("OK");
+});
+
 test("a database that is full of keys gets a warning first, keeps its history, and recovers by the advice", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const cluster = await DefaultCluster.open(lab, etcd, 1);
-  const [a] = await cluster.found(["a"], { etcdFlags: [QUOTA] });
-  for (let count = 0; count < 11; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
+  // With a smaller quota, the free pages that large values leave behind would be enough room.
+  const [a] = await cluster.found(["a"], { etcdFlags: ["--quota-backend-bytes=12000000"] });
+  for (let count = 0; count < 72; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
   await a.program.says(/the database is nearing its quota/);
   expect((await awaitFindings(cluster, ["near-quota"])).state).toBe("healthy");
 
-  // The rejection alone would not do, because a defragmentation could still make room.
-  for (let mark = a.program.mark(), round = 0; ; mark = a.program.mark(), round++) {
-    await fill(cluster, a, (count) => `late/${round}/${count}`);
-    const [, size = ""] = await a.program.says(/defragmented this member.*after\W+([\d.]+) MB/, mark);
-    if (Number(size) > 1.8) break;
-    await a.program.says(DISARMED, mark);
-  }
+  await fill(cluster, a, (count) => `late/${count}`);
+  await a.program.says(DEFRAGMENTED);
   expect(await cluster.etcdctl(a, "get", "early/0", "--rev=2", "--keys-only")).toBe("early/0");
   await follow(cluster, await readAdvice(cluster));
   expect(await readAdvice(cluster)).toContain("no history is left to compact, so delete keys");

@@ -10,6 +10,4 @@ export interface Maintenance {
   moveLeader(targetId: bigint): Promise<void>;
   /** Disarms the NOSPACE alarm that this member has raised. It may have been removed since. */
   disarm(memberId: bigint): Promise<void>;
-  /** Takes no lock, because a full database grants none. */
-  removeLearner(id: bigint): Promise<void>;
 }

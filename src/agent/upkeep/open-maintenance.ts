@@ -42,11 +42,6 @@ export function openMaintenance(
       const request = { action: rpc.AlarmAction.deactivate, memberId, alarm: rpc.AlarmType.nospace };
       return explained("cannot disarm the alarm", call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS));
     },
-    removeLearner: (id) =>
-      explained(
-        `cannot remove learner ${formatId(id)}`,
-        call(rpc.Cluster.MemberRemove, { id }, CALL_TIMEOUT_MS),
-      ),
   };
 }
 

@@ -6,12 +6,12 @@ import type { ClusterView } from "#client/signed/next-report.ts";
 import { EnvironmentError, isExpected, RefusedError, toError } from "#lib/errors.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
-import { locked, POLL_MS } from "../membership/replacement.ts";
+import { locked, POLL_MS, type ProbeLearner, validMs } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
 import type { OpenCluster } from "../ports/network.ts";
-import { labelOf } from "../rules/decide-join.ts";
-import type { JoinRecord } from "../rules/join-record.ts";
+import { labelOf, votersOf } from "../rules/decide-join.ts";
+import type { TimedSurvey } from "../rules/liveness.ts";
 import { hasLeader, type MachineStatus, type MemberStatus } from "../rules/machine-status.ts";
 import {
   checkRoomForCopy,
@@ -20,11 +20,12 @@ import {
   needsDefragmentation,
   type PastDefragmentation,
 } from "../rules/space/decide-defragmentation.ts";
-import { decideDisarm, hasRoom } from "../rules/space/decide-disarm.ts";
+import { decideDisarm, type FullLearner, hasRoom } from "../rules/space/decide-disarm.ts";
 import type { OtherMember } from "../rules/space/other-member.ts";
 import { formatQuotaShare, getQuotaShare, QUOTA_SHARES } from "../rules/space/quota-share.ts";
 import { RevisionHistory } from "../rules/space/revision-history.ts";
 import { adviseNearQuota } from "../rules/space/space-advice.ts";
+import { getStallLimitMs, watchLearner } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { closing } from "../support/closing.ts";
 import { type WaitLog, waitLog } from "../support/wait-log.ts";
@@ -40,6 +41,7 @@ export interface SpacePorts {
   /** Makes a linearizable read at this machine's member. */
   readCluster(): Promise<ClusterView>;
   openCluster(): OpenCluster;
+  readonly probeLearner: ProbeLearner;
   /** From 0 up to 1. */
   random(): number;
 }
@@ -61,6 +63,7 @@ export class SpaceKeeper {
   #last: (Omit<PastDefragmentation, "agoMs"> & { readonly endMs: number }) | undefined;
   /** Whether the NOSPACE alarm was raised at the start of the round. */
   #isFull = false;
+  #fullLearner: { readonly id: bigint; readonly sinceMs: number; hasSameKeys: boolean } | undefined;
   #leaderRounds = 0;
   #hasWarned = false;
 
@@ -118,7 +121,7 @@ export class SpaceKeeper {
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
       await this.#ports.maintenance.compact(compactable);
     if (isLeader && this.#isFull && hasRoom(member))
-      await this.#withCluster((cluster) => this.#disarm(cluster, alarms));
+      await this.#withCluster((cluster) => this.#disarm(cluster, own, alarms));
     else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#takeTurn(cluster, own));
     else this.#leaderRounds = 0;
   }
@@ -128,18 +131,46 @@ export class SpaceKeeper {
     return needsDefragmentation(member, this.#isFull, last);
   }
 
-  async #disarm(cluster: OpenCluster, alarms: readonly ReportedAlarm[]): Promise<void> {
-    const { maintenance } = this.#ports;
-    const { logger } = this.#context.machine;
-    const { others, record } = await this.#survey(cluster);
-    const decision = decideDisarm(others, record);
+  async #disarm(cluster: OpenCluster, own: OwnStatus, alarms: readonly ReportedAlarm[]): Promise<void> {
+    const { others, seen } = await this.#survey(cluster);
+    if (seen.alarm === undefined) return;
+    const decision = decideDisarm(own.member, others, seen.record);
     if (decision.type === "wait") return this.#wait(decision.reason);
-    if (decision.type === "remove") {
-      await maintenance.removeLearner(decision.member.id);
-      logger.warn("removed a learner whose database is full", { member: labelOf(decision.member) });
+    if (decision.type === "learner") return this.#settleLearner(cluster, seen, decision);
+    for (const { member } of alarms) await this.#ports.maintenance.disarm(BigInt(`0x${member}`));
+    this.#context.machine.logger.info("disarmed the NOSPACE alarm, because the members have room again");
+  }
+
+  /**
+   * Promotes a full learner so that it can be defragmented, or removes it. This takes no lock, because a full database
+   * grants none. For the same reason, no other machine can begin a member change meanwhile.
+   */
+  async #settleLearner(
+    cluster: OpenCluster,
+    seen: TimedSurvey,
+    { member, fits }: FullLearner,
+  ): Promise<void> {
+    const { logger, policy } = this.#context.machine;
+    const nowMs = this.#clock.now();
+    if (this.#fullLearner?.id !== member.id)
+      this.#fullLearner = { id: member.id, sinceMs: nowMs, hasSameKeys: false };
+    const known = this.#fullLearner;
+    const isLate = nowMs - known.sinceMs >= getStallLimitMs(policy.replaceAfterMs);
+    const evidence = await this.#ports.probeLearner(member, seen);
+    const { unreached } = watchLearner(undefined, member.id, evidence, nowMs);
+    if (!fits || isLate || unreached !== undefined) {
+      await cluster.remove(member.id, validMs(seen.startMs, this.#clock));
+      return logger.warn("removed a learner whose database is full", { member: labelOf(member) });
     }
-    for (const { member } of alarms) await maintenance.disarm(BigInt(`0x${member}`));
-    logger.info("disarmed the NOSPACE alarm, because the members have room again");
+    const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
+    // A hash can outlast the survey, so it is not repeated.
+    known.hasSameKeys ||= member.name !== "" && !(await cluster.differs(member, witnesses));
+    if (!known.hasSameKeys)
+      return this.#wait(`learner ${labelOf(member)} is full, and does not have the voters' keys yet`);
+    await cluster.promote(member.id, validMs(seen.startMs, this.#clock));
+    logger.info("promoted a learner whose database is full, so that it can be defragmented", {
+      member: labelOf(member),
+    });
   }
 
   /** @throws EnvironmentError if it is not this member's turn. */
@@ -173,34 +204,35 @@ export class SpaceKeeper {
       const others = await this.#checkOthers(cluster, before);
       const { isLeader } = await this.#ports.readCluster();
       if (isLeader && hasOtherVoter(others)) return;
-      const tookMs = await this.#pauseMember(before.member);
-      const after = await this.#readOwnStatus();
-      context.machine.logger.info("defragmented this member", {
-        before: humanBytes(before.member.dbBytes ?? 0),
-        after: after && humanBytes(after.member.dbBytes ?? 0),
-        took: `${Math.round(tookMs) / 1000}s`,
-      });
+      await this.#pauseMember(before.member);
     } finally {
       // After the signal, the flag belongs to the member's next start.
       if (!this.#signal.aborted) context.isDefragmenting = false;
     }
   }
 
-  /** Ends only when the member serves again, even if the call has failed. @returns the time until then. */
-  async #pauseMember({ compactRevision }: MemberStatus): Promise<number> {
+  /** Ends only when the member serves again, even if the call has failed. */
+  async #pauseMember(before: MemberStatus): Promise<void> {
     const { now, sleep } = this.#clock;
     const startMs = now();
     const failure = await this.#ports.maintenance.defragment().catch(toError);
     while (!(await this.#isServing())) await sleep(POLL_MS);
     const tookMs = now() - startMs;
-    this.#last = { endMs: now(), tookMs, compactRevision: failure ? undefined : compactRevision };
+    const after = (await this.#readOwnStatus())?.member;
+    const isFutile = failure === undefined && after !== undefined && !hasRoom(after);
+    const futileRevision = isFutile ? (before.compactRevision ?? 0) : undefined;
+    this.#last = { endMs: now(), tookMs, futileRevision };
     if (failure instanceof EnvironmentError)
       throw new LastingError(failure.code, failure.problem, {
         advice: "see the member's log",
         cause: failure,
       });
-    if (failure) throw failure;
-    return tookMs;
+    if (failure !== undefined) throw failure;
+    this.#context.machine.logger.info("defragmented this member", {
+      before: humanBytes(before.dbBytes ?? 0),
+      after: after && humanBytes(after.dbBytes ?? 0),
+      took: `${Math.round(tookMs) / 1000}s`,
+    });
   }
 
   #isServing(): Promise<boolean> {
@@ -218,18 +250,17 @@ export class SpaceKeeper {
     return others;
   }
 
-  async #survey(
-    cluster: OpenCluster,
-  ): Promise<{ others: readonly OtherMember[]; record: JoinRecord | undefined }> {
-    const { members, answering, listening, record } = await cluster.survey();
-    const asked = members
+  async #survey(cluster: OpenCluster): Promise<{ others: readonly OtherMember[]; seen: TimedSurvey }> {
+    const startMs = this.#clock.now();
+    const seen = { ...(await cluster.survey()), startMs, endMs: this.#clock.now() };
+    const asked = seen.members
       .filter(({ id }) => id !== this.#ports.memberId)
       .map(async (member) => ({
         member,
-        isRunning: answering.has(member.id) || listening.has(member.id),
+        isRunning: seen.answering.has(member.id) || seen.listening.has(member.id),
         status: await this.#context.askAgent(member),
       }));
-    return { others: await Promise.all(asked), record };
+    return { others: await Promise.all(asked), seen };
   }
 
   #withCluster(work: (cluster: OpenCluster) => Promise<void>): Promise<void> {

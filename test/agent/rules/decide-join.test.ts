@@ -210,17 +210,17 @@ test.for(["answers", "listens"] as const)(
   },
 );
 
-test.for(["NOSPACE", "CORRUPT"])(
-  "a newcomer names the alarm %s and the way out, unless it is not needed",
-  (name) => {
-    const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
-    expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
-      type: "wait",
-      reason: expect.stringMatching(`alarm ${name} blocks.*etcdctl alarm disarm`) as string,
-    });
-    expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
-  },
-);
+test.for([
+  ["NOSPACE", "quorate status"],
+  ["CORRUPT", "etcdctl alarm disarm"],
+])("a newcomer names the alarm %s and the way out, unless it is not needed", ([name, command]) => {
+  const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
+  expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
+    type: "wait",
+    reason: expect.stringMatching(`alarm ${name} blocks.*${command}`) as string,
+  });
+  expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
+});
 
 test.for([
   [[1n], "unknown"],

@@ -61,7 +61,6 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
       defragment: done,
       moveLeader: done,
       disarm: done,
-      removeLearner: done,
     }),
     random: () => 0.5,
   };

@@ -40,6 +40,21 @@ test(
 );
 
 test(
+  "a learner that fills up while it replays the log is promoted and defragmented",
+  story(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
+    await wait(60);
+    await lose(m3);
+    expect(world.states.counts["database full"]).toBe(0);
+    expect(await becomeHealthy()).toBe(cluster);
+    expect(world.states.counts).toMatchObject({
+      "database full": 1,
+      "learner removed": 0,
+      "alarm disarmed": 1,
+    });
+  }, QUOTA),
+);
+
+test(
   "a member without room for a copy says so, and the alarm stays until it has room",
   story(async ({ m2, wait }, cluster) => {
     m2.conditions.add("littleSpace");

@@ -22,8 +22,8 @@ const LAG_ENTRIES_MAX = 1000;
 export interface PastDefragmentation {
   readonly agoMs: number;
   readonly tookMs: number;
-  /** The member's at the start. Undefined after a failure. */
-  readonly compactRevision: number | undefined;
+  /** The member's compact revision at the start, if it was still full afterwards. */
+  readonly futileRevision: number | undefined;
 }
 
 /** @param isFull Whether the NOSPACE alarm is raised. */
@@ -38,7 +38,7 @@ export function needsDefragmentation(
   const share = getQuotaShare(member);
   if (isFull && share >= QUOTA_SHARES.full) {
     // Without writes, etcd does not count the pages that a compaction has freed, so only a try shows the gain.
-    const isUntried = last === undefined || last.compactRevision !== member.compactRevision;
+    const isUntried = last?.futileRevision !== (member.compactRevision ?? 0);
     return isUntried || dbInUseBytes < QUOTA_SHARES.full * quotaBytes;
   }
   if (agoMs < PAUSE.factor * tookMs) return false;

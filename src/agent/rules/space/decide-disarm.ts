@@ -1,6 +1,6 @@
 /** Decides whether the NOSPACE alarm can be disarmed (docs/internals/space.md). Pure. */
 import type { Member } from "#etcd/members/member.ts";
-import { labelOf, sharesUrl } from "../decide-join.ts";
+import { findJoiningLearner, labelOf } from "../decide-join.ts";
 import type { JoinRecord } from "../join-record.ts";
 import type { MemberStatus } from "../machine-status.ts";
 import type { OtherMember } from "./other-member.ts";
@@ -9,8 +9,15 @@ import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
 export type DisarmDecision =
   | { readonly type: "disarm" }
   | { readonly type: "wait"; readonly reason: string }
-  /** etcd cannot defragment a learner, and promoting it needs a write. Its machine joins again afterwards. */
-  | { readonly type: "remove"; readonly member: Member };
+  | FullLearner;
+
+/** A new learner replays the log, and so fills up with history that the voters have long discarded. etcd cannot defragment a learner. */
+export interface FullLearner {
+  readonly type: "learner";
+  readonly member: Member;
+  /** Whether its quota has room for a database of the leader's size. */
+  readonly fits: boolean;
+}
 
 export function hasRoom(member: MemberStatus): boolean {
   return getQuotaShare(member) < QUOTA_SHARES.full;
@@ -20,17 +27,21 @@ export function hasRoom(member: MemberStatus): boolean {
  * For a leader that has room itself. A member that is down is not waited for: if it returns with a full database, it
  * raises the alarm again.
  */
-export function decideDisarm(others: readonly OtherMember[], record: JoinRecord | undefined): DisarmDecision {
-  let fullLearner: Member | undefined;
+export function decideDisarm(
+  leader: MemberStatus,
+  others: readonly OtherMember[],
+  record: JoinRecord | undefined,
+): DisarmDecision {
+  let learner: FullLearner | undefined;
   for (const { member, isRunning, status } of others) {
     if (status?.member?.dbBytes === undefined) {
       if (!isRunning || member.isLearner) continue;
       return { type: "wait", reason: `the size of the database of ${labelOf(member)} is unknown` };
     }
     if (hasRoom(status.member)) continue;
-    const isJoining = member.isLearner && record !== undefined && sharesUrl(member, record);
-    if (!isJoining) return { type: "wait", reason: `the database of ${labelOf(member)} is still full` };
-    fullLearner = member;
+    if (findJoiningLearner({ members: [member], record }) === undefined)
+      return { type: "wait", reason: `the database of ${labelOf(member)} is still full` };
+    learner = { type: "learner", member, fits: hasRoom({ ...status.member, dbBytes: leader.dbBytes }) };
   }
-  return fullLearner === undefined ? { type: "disarm" } : { type: "remove", member: fullLearner };
+  return learner ?? { type: "disarm" };
 }

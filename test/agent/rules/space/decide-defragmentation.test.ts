@@ -9,7 +9,7 @@ import { makeMachine, makeMembers } from "../builders.ts";
 import { asLearner, DOWN, makeOther, makeSized, WITHOUT_AGENT } from "./other-members.ts";
 
 const NONE = /^$/;
-const AN_HOUR_AGO = { agoMs: 3_600_000, tookMs: 1000, compactRevision: 5 };
+const AN_HOUR_AGO = { agoMs: 3_600_000, tookMs: 1000, futileRevision: 5 };
 
 test.for([
   ["is half empty", makeSized(200, 100), true],
@@ -44,6 +44,7 @@ test("a full database is tried once after each compaction, because etcd does not
   const at = (compactRevision: number, inUseMb = 1000) => makeSized(1000, inUseMb, { compactRevision });
   expect(needsDefragmentation(at(5), true, undefined)).toBe(true);
   expect(needsDefragmentation(at(5), true, AN_HOUR_AGO)).toBe(false);
+  expect(needsDefragmentation(at(5), true, { ...AN_HOUR_AGO, futileRevision: undefined })).toBe(true);
   expect(needsDefragmentation(at(6), true, AN_HOUR_AGO)).toBe(true);
   expect(needsDefragmentation(at(5, 899), true, AN_HOUR_AGO)).toBe(true);
 });

@@ -16,6 +16,8 @@ export interface Sighting {
   readonly running: readonly EtcdMember[];
   readonly heardAtMs: ReadonlyMap<string, number>;
   readonly quorumSinceMs: number;
+  /** Nobody can take the lock while the NOSPACE alarm is raised. */
+  readonly isFull: boolean;
 }
 
 export function takeSighting(process: Process, leader: EtcdMember): Sighting {
@@ -33,13 +35,15 @@ export function takeSighting(process: Process, leader: EtcdMember): Sighting {
     running,
     heardAtMs: new Map(cluster.heardAtMs),
     quorumSinceMs: cluster.quorumSinceMs,
+    isFull: cluster.isFull,
   };
 }
 
-export function checkChange({ process, cluster, atMs }: Sighting): void {
+/** @param needsLock False for a learner's promotion or removal in a full cluster. */
+export function checkChange({ process, cluster, atMs }: Sighting, needsLock = true): void {
   const { world, place } = process;
   world.check(
-    cluster.lock?.holder === process,
+    cluster.lock?.holder === process || !needsLock,
     "under-the-lock",
     `${place.name} changes the members without the lock`,
   );
@@ -78,10 +82,11 @@ export function checkAddition(seen: Sighting, isLearner: boolean): void {
 export function checkReplacement(seen: Sighting, id: string): void {
   const { world, place } = seen.process;
   const member = seen.entry.members.find((each) => each.id === id);
-  checkChange(seen);
+  const makesRoom = seen.isFull && member?.isLearner === true;
+  checkChange(seen, !makesRoom);
   if (!member?.isLearner) checkOwnVersion(seen);
   world.states.add(member?.isLearner ? "learner removed" : "voter replaced");
-  if (member?.isLearner && member.peerUrls.includes(world.host(place.name).url)) return;
+  if (makesRoom || (member?.isLearner && member.peerUrls.includes(world.host(place.name).url))) return;
   const sinceMs = seen.atMs - world.settings.replaceAfterMs;
   const isJoining = member?.isLearner === true && member.peerUrls[0] === seen.entry.record?.peerUrls[0];
   const isListening =
@@ -109,7 +114,7 @@ function checkStalled({ process: { world, place }, cluster, atMs }: Sighting, id
 export function checkPromotion(seen: Sighting, id: string): void {
   const { world, place } = seen.process;
   const learner = seen.running.find((each) => each.id === id);
-  checkChange(seen);
+  checkChange(seen, !seen.isFull);
   world.states.add(learner?.host === place ? "promoted" : "promoted by another");
   // A peer port does not say which member answers.
   const url = seen.entry.members.find((each) => each.id === id)?.peerUrls[0];

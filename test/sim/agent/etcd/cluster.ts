@@ -51,6 +51,11 @@ export class Cluster {
     this.committed = this.first;
   }
 
+  /** etcd shortens its log only after many entries. From then on, a new member gets a snapshot. */
+  get keepsWholeLog(): boolean {
+    return this.recovery === undefined && this.committed.index < 1000;
+  }
+
   get isFull(): boolean {
     return this.alarms.some(({ type }) => type === "NOSPACE");
   }

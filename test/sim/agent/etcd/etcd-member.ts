@@ -155,7 +155,9 @@ export class EtcdMember implements MemberProcess {
   #growDatabase(): void {
     const { data } = this;
     const { settings, states } = this.host.world;
-    data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes);
+    // A new member has replayed the log, with all the history in it.
+    const replayedBytes = data.dbBytes === 0 && data.cluster.keepsWholeLog ? data.applied.writtenBytes : 0;
+    if (this.isReady) data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes, replayedBytes);
     const isOverQuota = data.dbBytes >= (settings.quotaBytes ?? Number.POSITIVE_INFINITY);
     if (!isOverQuota || data.cluster.isFull || this.leader === undefined) return;
     data.cluster.alarms = [...data.cluster.alarms, { member: this.id, type: "NOSPACE" }];

@@ -57,16 +57,5 @@ export function openMaintenance(host: Host, process: Process, signal: AbortSigna
         cluster.disarmedAtMs = world.time.now;
         world.states.add("alarm disarmed");
       }),
-    removeLearner: (memberId) =>
-      call((_, leader) => {
-        const { members, removedIds } = leader.data.last;
-        const id = formatId(memberId);
-        const isVoter = members.some((each) => each.id === id && !each.isLearner);
-        world.check(!isVoter, "only-the-dead", `${host.name} removes voter ${id} without the lock`);
-        leader.propose({
-          members: members.filter((each) => each.id !== id),
-          removedIds: [...removedIds, id],
-        });
-      }),
   };
 }
