@@ -119,22 +119,25 @@ test("a learner that fills up while it replays the log becomes a voter and gets 
 test("a database that is full of keys gets a warning first, keeps its history, and recovers by the advice", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const cluster = await DefaultCluster.open(lab, etcd, 1);
-  // With a smaller quota, the free pages that large values leave behind would be enough room.
   const [a] = await cluster.found(["a"], { etcdFlags: ["--quota-backend-bytes=12000000"] });
   for (let count = 0; count < 72; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
   await a.program.says(/the database is nearing its quota/);
   expect((await awaitFindings(cluster, ["near-quota"])).state).toBe("healthy");
 
-  await fill(cluster, a, (count) => `late/${count}`);
-  await a.program.says(DEFRAGMENTED);
+  // More writes would also leave free pages behind, which a defragmentation turns into room.
+  await a.program.stop();
+  const { program } = cluster.start("a", { etcdFlags: ["--quota-backend-bytes=8000000"] });
+  await program.says(SERVING);
+  await fill(cluster, a, () => "late");
+  await program.says(DEFRAGMENTED);
   expect(await cluster.etcdctl(a, "get", "early/0", "--rev=2", "--keys-only")).toBe("early/0");
   await follow(cluster, await readAdvice(cluster));
   expect(await readAdvice(cluster)).toContain("no history is left to compact, so delete keys");
 
-  const mark = a.program.mark();
+  expect(program.output).not.toMatch(DISARMED);
   await cluster.etcdctl(a, "del", "--prefix", "early/");
   await follow(cluster, await readAdvice(cluster));
-  await a.program.says(DISARMED, mark);
+  await program.says(DISARMED);
   expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
 });
 
