@@ -11,7 +11,7 @@ import type { Outcome } from "#agent/supervisor.ts";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
-import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
@@ -91,7 +91,6 @@ export const join: Command = defineCommand({
       process.stdout.write(hideSecrets(`Decision: ${lines.join("\n  ")}\n`));
       return 0;
     }
-    hideCommandLine();
     const stopping = handleSignals(agent, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     systemd.startWatchdog();
@@ -105,12 +104,6 @@ export const join: Command = defineCommand({
 function readUnitWatchdogMs(): number {
   const unitMs = readWatchdogMs(process.env);
   return unitMs === undefined ? 0 : Math.max(unitMs, WATCHDOG_MS_MIN);
-}
-
-/** The agent runs for years, and every user of the machine can read its arguments with `ps`. */
-function hideCommandLine(): void {
-  const { argv } = process;
-  if (hideArguments(argv).some((word, at) => word !== argv[at])) process.title = "quorate join";
 }
 
 /** @returns a signal that aborts at the first SIGTERM or SIGINT. */

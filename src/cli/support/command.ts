@@ -1,6 +1,8 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
+
 import type { FlagGroups } from "#lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { hideArguments } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { helpText, type Manual } from "./manual.ts";
@@ -44,6 +46,7 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
     async run(argv, warnings) {
       const parsed = parseFlags(flags, argv, process.env);
       if (parsed.help) return printHelp(helpText(definition));
+      hideCommandLine();
       const { values, rest, afterDashes = [] } = parsed;
       const args = wrapsProgram ? rest.slice(0, rest.length - afterDashes.length) : rest;
       refuseArguments(args.slice(argumentsMax));
@@ -51,6 +54,12 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
       return run(values, args, parsed);
     },
   };
+}
+
+/** Every user of the machine can read a command's arguments with `ps`, and some commands run for years. */
+function hideCommandLine(): void {
+  const { argv } = process;
+  if (hideArguments(argv).some((word, at) => word !== argv[at])) process.title = `quorate ${argv[2]}`;
 }
 
 /** Prints a line for the user on standard error, because standard output is for scripts. It may quote a server. */

@@ -109,9 +109,16 @@ export class ClusterFolder {
     );
   }
 
-  /** Creates the folder if necessary. @throws EnvironmentError folder */
+  /**
+   * Creates the folder if necessary. A temporary one must be new, because every user can read its name in the reaper's
+   * command line, and could get there first. @throws EnvironmentError folder
+   */
   make(): void {
-    this.#attempt("create", () => makeDirectory(this.path));
+    this.#attempt("create", () => {
+      if (!this.#isTemporary) return makeDirectory(this.path);
+      makeDirectory(dirname(this.path));
+      mkdirSync(this.path, { mode: 0o700 });
+    });
   }
 
   /** @returns undefined for a new cluster. @throws EnvironmentError folder if it contains unrelated files. */
