@@ -2,6 +2,7 @@
 
 import { readStateFile } from "#agent/jobs/state-file.ts";
 import { removeMembers } from "#agent/membership/remove-members.ts";
+import { confirmSize } from "#agent/operator/confirm-size.ts";
 import { type ClusterLocation, type ClusterSearch, locateCluster } from "#agent/operator/locate-cluster.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
 import { labelOf } from "#agent/rules/decide-join.ts";
@@ -86,18 +87,21 @@ export const leave = defineCommand({
   },
 });
 
-/** Returns the size that was last found, and looks again in the background, so that a slow service delays no step. */
+/** Returns the size that was last found, and looks again in the background, so that a slow service delays no later step. */
 function followSize(search: ClusterSearch, first: ClusterLocation): () => Promise<number | undefined> {
-  let { size } = first;
+  const { agents, signal } = search;
+  let size = confirmSize(agents.network, first, signal);
   let readAtMs = performance.now();
   const refresh = async (): Promise<void> => {
     readAtMs = performance.now();
     const found = await locateCluster(search).catch(() => undefined);
-    if (found?.clusterId === first.clusterId) size = found.size ?? size;
+    const confirmed =
+      found?.clusterId === first.clusterId ? await confirmSize(agents.network, found, signal) : undefined;
+    if (confirmed !== undefined) size = Promise.resolve(confirmed);
   };
   return () => {
     if (performance.now() - readAtMs >= SIZE_VALID_MS) void refresh();
-    return Promise.resolve(size);
+    return size;
   };
 }
 

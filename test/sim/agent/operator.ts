@@ -2,6 +2,7 @@
 import { Departure } from "#agent/membership/departure.ts";
 import { backUpNow } from "#agent/operator/back-up-now.ts";
 import type { CollectedBackups } from "#agent/operator/collect-backups.ts";
+import { confirmSize } from "#agent/operator/confirm-size.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
@@ -157,7 +158,8 @@ export class Operator implements Place {
     return this.#run(`leave ${name}${force ? " --force" : ""}`, async (process) => {
       const cluster = await this.#locate(process, machine);
       if (cluster === undefined) return;
-      const readSize = force ? undefined : () => Promise.resolve(cluster.size);
+      const agents = this.#world.network.openAgents(process);
+      const readSize = force ? undefined : () => confirmSize(agents, cluster, new AbortController().signal);
       const check = { size: 0, keptSize: force ? undefined : cluster.size };
       await this.#depart(process, cluster, check, (departure) => departure.leave({ name, readSize }));
     });

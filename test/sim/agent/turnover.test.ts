@@ -1,7 +1,8 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Cluster } from "./etcd/cluster.ts";
 import { listVoters } from "./etcd/log.ts";
 import { Operator } from "./operator.ts";
+import { Process } from "./process.ts";
 import { foundingStory, story } from "./script.ts";
 import type { World } from "./world.ts";
 
@@ -240,3 +241,22 @@ describe("a learner", () => {
     }, settings),
   );
 });
+
+test(
+  "leave keeps the copies although the service shows it a report from before the cluster has grown",
+  story(async ({ world, operator, wait, becomeHealthy }) => {
+    const { service } = world;
+    const { report } = await service.connect(new Process(world, operator)).read();
+    await operator.resize(5);
+    await becomeHealthy();
+    await wait(35);
+    const connect = service.connect.bind(service);
+    vi.spyOn(service, "connect").mockImplementation((process) => {
+      const token = connect(process);
+      const read = async () => ({ ...(await token.read()), report });
+      return process.place === operator ? { ...token, read } : token;
+    });
+    expect(await operator.leave("m5")).toBeUndefined();
+    expect(await operator.leave("m4")).toBeDefined();
+  }),
+);
