@@ -1,8 +1,9 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
-import { EnvironmentError, hasCode, isExpected, RefusedError } from "#lib/errors.ts";
+import { hasCode, isExpected, RefusedError } from "#lib/errors.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { BackupRequest } from "../ports/agent-api.ts";
+import { getGraceMs } from "../rules/backups/backup-status.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import { type BackupInfo, newestFirst } from "./backup-info.ts";
 
@@ -11,7 +12,7 @@ const POLL_MS = 2000;
 /** That long without a quorum or a report counts as a failure. */
 const PATIENCE_MS = 300_000;
 /** An operator waits this long for an election, and this long for another member's backup. */
-const REQUEST_PATIENCE_MS = { quorum: 20_000, turn: 600_000 };
+const REQUEST_PATIENCE_MS = { quorum: 20_000, turn: 60_000 };
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
 /** A pause looks at the time of day this often, because a clock that is set forward makes a backup due. */
@@ -21,8 +22,8 @@ const CLOCK_CHECK_MS = 30_000;
 export interface BackupPort {
   /** Returns the result of `selectRelevant` for this member's destination. */
   list(): Promise<readonly ListedBackup[]>;
-  /** Runs `work` unless another member is taking a backup. @returns undefined if it did not run. */
-  inTurn<T extends object>(work: (turn: BackupTurn) => Promise<T>): Promise<T | undefined>;
+  /** Runs `work`, unless another member is taking a backup and this one is not late yet. @returns undefined if it did not run. */
+  inTurn<T extends object>(work: (turn: BackupTurn) => Promise<T>, isLate: boolean): Promise<T | undefined>;
   /** Removes the backups that have expired since this one was taken. */
   prune(saved: ListedBackup): Promise<void>;
 }
@@ -73,6 +74,8 @@ export class BackupSchedule {
   /** When the next backup is due, as of the last listing. */
   #dueAt = 0;
   #unpruned: ListedBackup | undefined;
+  /** Since when another has had the turn. */
+  #refusedSinceMs: number | undefined;
   #failures = 0;
   #waitedMs = 0;
   #queue: Promise<unknown> = Promise.resolve();
@@ -95,9 +98,10 @@ export class BackupSchedule {
       const listed = await this.#port.list();
       return listed.find(({ name }) => taken.includes(name)) ?? this.#save(turn, listed);
     };
-    for (const startMs = now(); now() - startMs < REQUEST_PATIENCE_MS.turn; await sleep(POLL_MS)) {
+    for (const startMs = now(); ; await sleep(POLL_MS)) {
       try {
-        const backup = await this.#enqueue(() => this.#port.inTurn(take));
+        const isLate = now() - startMs >= REQUEST_PATIENCE_MS.turn;
+        const backup = await this.#enqueue(() => this.#port.inTurn(take, isLate));
         if (backup === undefined) continue;
         // The next step prunes, and ends an earlier failure.
         this.#wake?.();
@@ -107,9 +111,6 @@ export class BackupSchedule {
           throw error;
       }
     }
-    throw new EnvironmentError("backup_failed", "another member has been taking a backup for ten minutes", {
-      advice: "wait for it, or restart `quorate join` on the machine whose destination hangs",
-    });
   }
 
   /** A member has one folder for its snapshot, so it does one thing at a time. */
@@ -134,8 +135,11 @@ export class BackupSchedule {
     const { clock, intervalMs, onCurrent, onFailure } = this.#options;
     const port = this.#port;
     try {
+      // The turn's holder may hang, or be any client, because a lease needs no permission. An extra backup does no harm.
+      const isLate = clock.now() - (this.#refusedSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
       const isWaiting =
-        this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn)));
+        this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn), isLate));
+      this.#refusedSinceMs = isWaiting ? (this.#refusedSinceMs ?? clock.now()) : undefined;
       if (this.#unpruned !== undefined) await port.prune(this.#unpruned);
       this.#unpruned = undefined;
       this.#waitedMs = 0;

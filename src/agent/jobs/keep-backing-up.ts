@@ -71,7 +71,7 @@ class MemberBackups implements BackupPort {
     return backups;
   }
 
-  async inTurn<T>(work: (turn: BackupTurn) => Promise<T>): Promise<T | undefined> {
+  async inTurn<T>(work: (turn: BackupTurn) => Promise<T>, isLate: boolean): Promise<T | undefined> {
     try {
       const generation = this.#context.generation();
       // A new cluster soon gets its first report.
@@ -83,7 +83,7 @@ class MemberBackups implements BackupPort {
       const member = await this.#connect();
       return await closing(member, this.#signal, async () => {
         const release = await takeTurn(member, this.#identity.clusterId);
-        if (release === undefined) return undefined;
+        if (release === undefined && !isLate) return undefined;
         // The member that had the turn before may have added a backup.
         this.#listing = undefined;
         try {
@@ -92,7 +92,7 @@ class MemberBackups implements BackupPort {
             save: (info) => this.#save(info),
           });
         } finally {
-          await release();
+          await release?.();
         }
       });
     } catch (error) {
@@ -134,6 +134,10 @@ class MemberBackups implements BackupPort {
     };
     const timeoutMs = Math.max(SAVE_TIMEOUT_MS, backup.intervalMs);
     const step = { action: "store a backup", location: backup.to, timeoutMs };
+    // Each of the two checks the free space only for itself.
+    if (this.#context.isDefragmenting)
+      throw new EnvironmentError("cluster_unavailable", "this member is being defragmented");
+    this.#context.isSavingBackup = true;
     try {
       const saved = await runBackupJob(step, this.#signal, (signal) =>
         runJob("backUpRunning", input, signal),
@@ -141,6 +145,7 @@ class MemberBackups implements BackupPort {
       this.#context.machine.logger.info("saved a backup", { to: backup.to, name: saved.name });
       return saved;
     } finally {
+      this.#context.isSavingBackup = false;
       await this.removeSnapshot();
     }
   }

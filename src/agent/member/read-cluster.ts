@@ -33,7 +33,7 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       members: members.map(toReportedMember),
       isLeader: status === undefined || status.leader === header.memberId,
       leader: status?.leader ? formatId(status.leader) : undefined,
-      alarms: status?.errors.flatMap(alarmIn).slice(0, ALARMS_MAX),
+      alarms: status?.errors.flatMap(alarmIn).toSorted(compareAlarms).slice(0, ALARMS_MAX),
     };
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
@@ -67,6 +67,11 @@ function ignoreDenial(error: unknown): undefined {
 function alarmIn(error: string): readonly ReportedAlarm[] {
   const [, id = "0", type] = /^(?:memberID:(\d{1,20}) +)?alarm:([A-Z]{1,16}) *$/.exec(error) ?? [];
   return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
+}
+
+/** A long list of NOSPACE alarms must not push a worse one out. */
+function compareAlarms(a: ReportedAlarm, b: ReportedAlarm): number {
+  return Number(a.type === "NOSPACE") - Number(b.type === "NOSPACE");
 }
 
 /** Leaves out the URLs that other machines cannot use. */

@@ -61,8 +61,9 @@ export function readJoinCommand(
   const hasPort = flags.given.has("agent-port") || etcd.agentFlags.has("agent-port");
   const declinesBackups = values.backupTo === NO_BACKUPS;
   const backupTo = declinesBackups ? "" : values.backupTo;
+  const member = toMemberSettings(config);
   const settings: AgentSettings = {
-    member: toMemberSettings(config),
+    member,
     credentials: toCredentials(values),
     policy: {
       joinOnly: values.joinOnly,
@@ -73,6 +74,7 @@ export function readJoinCommand(
       takesBackups: backupTo !== "",
       declinesBackups,
       managesSpace: values.manageSpace,
+      quotaBytes: member.quotaBytes,
       retention: config.v3.autoCompaction,
     },
     allowsLessProtection: values.allowLessProtection,

@@ -39,6 +39,8 @@ export interface JoinPolicy {
   /** `--backup-to none` */
   readonly declinesBackups: boolean;
   readonly managesSpace: boolean;
+  /** The member's `--quota-backend-bytes`. Without a quota it is huge. */
+  readonly quotaBytes: number;
   /** The member's `--auto-compaction-retention`. Undefined if it keeps all of its history. */
   readonly retention: AutoCompaction | undefined;
 }

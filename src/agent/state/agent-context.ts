@@ -38,6 +38,8 @@ export interface AgentContext {
   alarms: MachineStatus["alarms"];
   /** The upkeep sets this before it asks the other agents for the last time, so that two of them cannot both go ahead. */
   isDefragmenting: boolean;
+  /** Set while this machine takes a snapshot and stores it. */
+  isSavingBackup: boolean;
   /** The checks before a join keep this current, so that founders can compare their versions. */
   programVersion: MachineStatus["programVersion"];
   readonly getFault: (kind: MachineFault["kind"]) => MachineFault | undefined;

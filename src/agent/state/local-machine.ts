@@ -41,6 +41,7 @@ export class LocalMachine implements AgentContext {
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
   isDefragmenting = false;
+  isSavingBackup = false;
   programVersion: MachineStatus["programVersion"];
   introducedUrls: AgentContext["introducedUrls"];
   readonly #signal: AbortSignal;

@@ -17,12 +17,13 @@ import {
   checkRoomForCopy,
   chooseSuccessor,
   findReasonToWait,
+  mustWaitForBackup,
   needsDefragmentation,
   type PastDefragmentation,
 } from "../rules/space/decide-defragmentation.ts";
-import { decideDisarm, type FullLearner, hasRoom } from "../rules/space/decide-disarm.ts";
+import { decideDisarm, type FullLearner } from "../rules/space/decide-disarm.ts";
 import type { OtherMember } from "../rules/space/other-member.ts";
-import { formatQuotaShare, getQuotaShare, QUOTA_SHARES } from "../rules/space/quota-share.ts";
+import { formatQuotaShare, getQuotaShare, hasRoom, QUOTA_SHARES } from "../rules/space/quota-share.ts";
 import { RevisionHistory } from "../rules/space/revision-history.ts";
 import { adviseNearQuota } from "../rules/space/space-advice.ts";
 import { getStallLimitMs, watchLearner } from "../rules/turnover/watch-learner.ts";
@@ -114,14 +115,13 @@ export class SpaceKeeper {
     this.#isFull = false;
     if (!managesSpace || !(isTight || this.#isDue(member))) return;
     const { alarms = [], isLeader } = await this.#ports.readCluster();
-    // Disarming NOSPACE would also lift etcd's protection of corrupt data.
-    if (alarms.some(({ type }) => type !== "NOSPACE")) return;
+    if (alarms.some(isOtherAlarm)) return;
     this.#isFull = alarms.length > 0;
     // As in etcd, only the leader's retention counts.
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
       await this.#ports.maintenance.compact(compactable);
     if (isLeader && this.#isFull && hasRoom(member))
-      await this.#withCluster((cluster) => this.#disarm(cluster, own, alarms));
+      await this.#withCluster((cluster) => this.#disarm(cluster, own));
     else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#takeTurn(cluster, own));
     else this.#leaderRounds = 0;
   }
@@ -131,9 +131,11 @@ export class SpaceKeeper {
     return needsDefragmentation(member, this.#isFull, last);
   }
 
-  async #disarm(cluster: OpenCluster, own: OwnStatus, alarms: readonly ReportedAlarm[]): Promise<void> {
+  async #disarm(cluster: OpenCluster, own: OwnStatus): Promise<void> {
     const { others, seen } = await this.#survey(cluster);
-    if (seen.alarm === undefined) return;
+    // The compaction may have taken minutes, so the alarms are read again.
+    const { alarms = [] } = await this.#ports.readCluster();
+    if (alarms.length === 0 || alarms.some(isOtherAlarm)) return;
     const decision = decideDisarm(own.member, others, seen.record);
     if (decision.type === "wait") return this.#wait(decision.reason);
     if (decision.type === "learner") return this.#settleLearner(cluster, seen, decision);
@@ -148,7 +150,7 @@ export class SpaceKeeper {
   async #settleLearner(
     cluster: OpenCluster,
     seen: TimedSurvey,
-    { member, fits }: FullLearner,
+    { member, canShrink }: FullLearner,
   ): Promise<void> {
     const { logger, policy } = this.#context.machine;
     const nowMs = this.#clock.now();
@@ -158,7 +160,7 @@ export class SpaceKeeper {
     const isLate = nowMs - known.sinceMs >= getStallLimitMs(policy.replaceAfterMs);
     const evidence = await this.#ports.probeLearner(member, seen);
     const { unreached } = watchLearner(undefined, member.id, evidence, nowMs);
-    if (!fits || isLate || unreached !== undefined) {
+    if (!canShrink || isLate || unreached !== undefined) {
       await cluster.remove(member.id, validMs(seen.startMs, this.#clock));
       return logger.warn("removed a learner whose database is full", { member: labelOf(member) });
     }
@@ -244,6 +246,8 @@ export class SpaceKeeper {
 
   /** @throws EnvironmentError if this member must not pause now. */
   async #checkOthers(cluster: OpenCluster, own: OwnStatus): Promise<readonly OtherMember[]> {
+    if (this.#context.isSavingBackup && mustWaitForBackup(own, this.#isFull))
+      throw new EnvironmentError("unavailable", "this machine is taking a backup");
     const { others } = await this.#survey(cluster);
     const reason = findReasonToWait(own, others, this.#isFull);
     if (reason !== undefined) throw new EnvironmentError("unavailable", reason);
@@ -296,6 +300,11 @@ export class SpaceKeeper {
     setFault("space", error);
     return ROUND_MS.fault;
   }
+}
+
+/** Disarming NOSPACE would also lift etcd's protection of corrupt data. */
+function isOtherAlarm({ type }: ReportedAlarm): boolean {
+  return type !== "NOSPACE";
 }
 
 function hasOtherVoter(others: readonly OtherMember[]): boolean {

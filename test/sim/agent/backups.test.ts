@@ -5,6 +5,7 @@ import { judgeHealth } from "#wire/signed/judge-health.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
 import { Operator } from "./operator.ts";
+import { Process } from "./process.ts";
 import { type Script, story } from "./script.ts";
 
 const OFTEN = { backupIntervalMs: 20_000 };
@@ -135,6 +136,18 @@ test(
     },
     { ...OFTEN, size: 1, backupKeep: 1 },
   ),
+);
+
+test(
+  "a client that holds the turn forever only delays the backups",
+  story(async (script, cluster) => {
+    const { world, operator, wait } = script;
+    await world.waitFor(() => cluster.backupTurn === undefined, 10_000);
+    cluster.backupTurn = new Process(world, operator);
+    await wait(200);
+    expect(await watchVerdicts(script)).toEqual(["healthy"]);
+    cluster.backupTurn = undefined;
+  }, OFTEN),
 );
 
 test(

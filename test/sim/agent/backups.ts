@@ -68,20 +68,21 @@ export async function keepBackingUp(
     (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(newestFirst);
   const port: BackupPort = {
     list: () => Promise.resolve(selectRelevant(listAll(), cluster.id)),
-    async inTurn(work) {
+    async inTurn(work, isLate) {
       await sleep(world.random.between(1, 300));
       const generation = context.generation();
       if (generation === undefined || !member.leader?.confirm())
         throw new EnvironmentError("cluster_unavailable", "no leader");
-      if (cluster.backupTurn?.isAlive) {
+      const hasTurn = cluster.backupTurn?.isAlive !== true;
+      if (!hasTurn && !isLate) {
         world.states.add("backup turn contended");
         return undefined;
       }
-      cluster.backupTurn = process;
+      if (hasTurn) cluster.backupTurn = process;
       const last = cluster.committed;
       const save = async (info: BackupInfo): Promise<ListedBackup> => {
         const isRequested = (host.agent?.backupRequests.size ?? 0) > 0;
-        if (!isRequested) checkBackup(host, info, listVisible(host) ?? []);
+        if (!isRequested && hasTurn) checkBackup(host, info, listVisible(host) ?? []);
         do await sleep(world.random.between(100, 1000));
         while (host.has("bucketHangs"));
         try {
@@ -92,9 +93,9 @@ export async function keepBackingUp(
         }
       };
       const position = { clusterId: cluster.id, generation, revision: last.revision, lastEntry: last };
-      return work({ position: () => Promise.resolve(position), save }).finally(
-        () => (cluster.backupTurn = undefined),
-      );
+      return work({ position: () => Promise.resolve(position), save }).finally(() => {
+        if (hasTurn) cluster.backupTurn = undefined;
+      });
     },
     async prune(saved) {
       if (host.backupKeep === "all") return;

@@ -67,6 +67,35 @@ test(
 );
 
 test(
+  "a learner that is full and has no room for a copy is removed, so that the cluster takes writes",
+  story(async ({ world, m3, lose, wait }, cluster) => {
+    await wait(60);
+    await lose(m3);
+    const host = world.addHost().powerOn();
+    host.conditions.add("littleSpace");
+    await world.waitFor(() => world.states.counts["alarm disarmed"] > 0, 120_000);
+    expect(cluster.committed.members).toHaveLength(2);
+    expect(cluster.isFull).toBe(false);
+    host.conditions.clear();
+  }, QUOTA),
+);
+
+test(
+  "a cluster that turns out to be corrupt during the compaction keeps its NOSPACE alarm",
+  story(async ({ world, getLeader, wait }, cluster) => {
+    await wait(20);
+    const { id } = getLeader();
+    const { compacted } = world.states.counts;
+    cluster.alarms = [{ member: id, type: "NOSPACE" }];
+    while (world.states.counts.compacted === compacted) await wait(0.001);
+    cluster.alarms = [...cluster.alarms, { member: id, type: "CORRUPT" }];
+    await wait(30);
+    expect(cluster.isFull).toBe(true);
+    cluster.alarms = [];
+  }, QUOTA),
+);
+
+test(
   "the agents leave a corrupt cluster alone",
   story(async ({ world, getLeader, wait }, cluster) => {
     const alarms = ["CORRUPT", "NOSPACE"].map((type) => ({ member: getLeader().id, type }));

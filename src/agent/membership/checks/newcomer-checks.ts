@@ -1,6 +1,7 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 import type { MemberNetwork } from "#agent/ports/network.ts";
 import { type JoinDecision, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import { checkQuota } from "#agent/rules/space/check-quota.ts";
 import type { Survey } from "#agent/rules/survey.ts";
 import { checkVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
@@ -49,13 +50,18 @@ export class NewcomerChecks {
     if (step !== "full" && seen.versions !== undefined)
       checkVersion(this.#context.programVersion, seen.versions);
     if (isChecked) return;
-    const { machine, addresses } = this.#context;
+    const { machine, addresses, askAgent } = this.#context;
     await this.checkSettings(seen);
     if (step === "full") return;
     const others = votersOf(seen)
       .filter((voter) => seen.answering.has(voter.id) && !sharesUrl(voter, machine.contact))
       .map((voter) => addresses.withPort(voter));
-    await checkReachable(machine, others, this.#signal);
+    const [statuses] = await Promise.all([
+      Promise.all(others.map(askAgent)),
+      checkReachable(machine, others, this.#signal),
+    ]);
+    const sizes = statuses.flatMap((status) => (status?.member?.dbBytes === undefined ? [] : status.member));
+    checkQuota(machine.policy.quotaBytes, sizes);
     this.#passedAtMs = this.#now();
   }
 

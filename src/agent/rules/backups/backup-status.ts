@@ -22,8 +22,12 @@ interface MachineBackups {
 /** A machine that has lost its `--backup-to` is overdue at once, because no backup is going to come. */
 export function isBackupOverdue({ backup, takesBackups, time }: MachineBackups): boolean {
   if (backup === undefined) return false;
-  const graceMs = Math.min(Math.max(backup.intervalMs, GRACE_MS.min), GRACE_MS.max);
-  return !takesBackups || time > backup.dueAt + graceMs;
+  return !takesBackups || time > backup.dueAt + getGraceMs(backup.intervalMs);
+}
+
+/** Returns how late a backup may be. */
+export function getGraceMs(intervalMs: number): number {
+  return Math.min(Math.max(intervalMs, GRACE_MS.min), GRACE_MS.max);
 }
 
 /**

@@ -59,6 +59,12 @@ export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem 
   };
 }
 
+/** A backup's snapshot shares the disk with the copy, and etcd pauses until it is written. A full database waits only for the room. */
+export function mustWaitForBackup(own: MachineStatus, isFull: boolean): boolean {
+  const freeBytes = own.freeBytes - (own.member?.dbBytes ?? 0);
+  return !isFull || checkRoomForCopy({ ...own, freeBytes }) !== undefined;
+}
+
 /**
  * While the database is full, members that are down are not waited for. The pause then costs no writes, and the alarm
  * would keep them from being replaced.
@@ -74,6 +80,7 @@ export function findReasonToWait(
     if (status?.isDefragmenting) return `${label} is being defragmented`;
     if (isFull && (status !== undefined || !isRunning || member.isLearner)) continue;
     if (status === undefined) return `the agent of ${label} does not answer`;
+    if (status.activity.type === "stopping" || status.attempts.length > 0) return `${label} is about to stop`;
     if (!hasLeader(status.member)) return `${label} is not healthy`;
     const lag = (own.member?.appliedIndex ?? 0) - (status.member?.appliedIndex ?? 0);
     if (lag > LAG_ENTRIES_MAX) return `${label} is still catching up`;

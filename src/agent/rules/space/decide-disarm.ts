@@ -3,8 +3,9 @@ import type { Member } from "#etcd/members/member.ts";
 import { findJoiningLearner, labelOf } from "../decide-join.ts";
 import type { JoinRecord } from "../join-record.ts";
 import type { MemberStatus } from "../machine-status.ts";
+import { checkRoomForCopy } from "./decide-defragmentation.ts";
 import type { OtherMember } from "./other-member.ts";
-import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
+import { hasRoom } from "./quota-share.ts";
 
 export type DisarmDecision =
   | { readonly type: "disarm" }
@@ -15,12 +16,8 @@ export type DisarmDecision =
 export interface FullLearner {
   readonly type: "learner";
   readonly member: Member;
-  /** Whether its quota has room for a database of the leader's size. */
-  readonly fits: boolean;
-}
-
-export function hasRoom(member: MemberStatus): boolean {
-  return getQuotaShare(member) < QUOTA_SHARES.full;
+  /** Whether a defragmentation would follow its promotion, and give it room. Otherwise it would block all writes as a voter. */
+  readonly canShrink: boolean;
 }
 
 /**
@@ -41,7 +38,9 @@ export function decideDisarm(
     if (hasRoom(status.member)) continue;
     if (findJoiningLearner({ members: [member], record }) === undefined)
       return { type: "wait", reason: `the database of ${labelOf(member)} is still full` };
-    learner = { type: "learner", member, fits: hasRoom({ ...status.member, dbBytes: leader.dbBytes }) };
+    const fits = hasRoom({ ...status.member, dbBytes: leader.dbBytes });
+    const canDefragment = status.managesSpace === true && checkRoomForCopy(status) === undefined;
+    learner = { type: "learner", member, canShrink: fits && canDefragment };
   }
   return learner ?? { type: "disarm" };
 }

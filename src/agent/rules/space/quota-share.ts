@@ -16,6 +16,10 @@ export function getQuotaShare({ dbBytes = 0, quotaBytes }: MemberStatus): number
   return quotaBytes === undefined ? 0 : dbBytes / quotaBytes;
 }
 
+export function hasRoom(member: MemberStatus): boolean {
+  return getQuotaShare(member) < QUOTA_SHARES.full;
+}
+
 /** Returns a phrase such as `75% of its quota (1.6 GB of 2.1 GB)`. */
 export function formatQuotaShare(member: MemberStatus): string {
   const { dbBytes = 0, quotaBytes = 0 } = member;

@@ -1,5 +1,7 @@
 /** What an operator can do about a database that the agents cannot shrink any further. Pure. */
 import type { MachineStatus } from "../machine-status.ts";
+import { checkRoomForCopy } from "./decide-defragmentation.ts";
+import { hasRoom } from "./quota-share.ts";
 
 const RAISE = "raise --quota-backend-bytes on each member";
 const DEFRAGMENT = "`quorate ctl defrag --cluster`";
@@ -9,10 +11,14 @@ export function adviseNearQuota({ managesSpace }: Pick<MachineStatus, "managesSp
   return `${managesSpace ? ways : `run ${DEFRAGMENT}; if that frees too little, ${ways}`} (see \`quorate docs cluster/space\`)`;
 }
 
-/** @param leader Undefined without a quorum. */
-export function adviseFull(leader: MachineStatus | undefined): string {
+/** @param leader Undefined without a quorum. @param machines Those of the members. */
+export function adviseFull(leader: MachineStatus | undefined, machines: readonly MachineStatus[]): string {
   const { revision, compactRevision = 0 } = leader?.member ?? {};
   if (revision === undefined) return "once the cluster has a quorum, run `quorate status` again";
+  const straggler = machines.find(({ member }) => member !== undefined && !hasRoom(member));
+  // The leader has the same keys, so neither a compaction nor a deletion is needed.
+  if (leader?.member !== undefined && hasRoom(leader.member) && straggler !== undefined)
+    return adviseStraggler(straggler, leader);
   const finish = leader?.managesSpace
     ? "the agents then disarm the alarm"
     : `then run ${DEFRAGMENT} and \`quorate ctl alarm disarm\``;
@@ -22,4 +28,17 @@ export function adviseFull(leader: MachineStatus | undefined): string {
   return leader?.managesSpace
     ? `the agents free the history that is older than --auto-compaction-retention; if that is too little or takes too long, ${ways}`
     : ways;
+}
+
+function adviseStraggler(machine: MachineStatus, leader: MachineStatus): string {
+  const { name, member, data } = machine;
+  const finish = leader.managesSpace ? "" : ", and then run `quorate ctl alarm disarm`";
+  const subject = `the leader has room, but ${name} is still full`;
+  if (member !== undefined && !hasRoom({ ...member, dbBytes: leader.member?.dbBytes }))
+    return `${subject}, so raise its --quota-backend-bytes to that of the others${finish}`;
+  if (checkRoomForCopy(machine) !== undefined)
+    return `${subject}, so free some space on its disk for a defragmentation${finish}`;
+  const isLearner = member?.cluster?.members.some((each) => each.id === data?.memberId && each.isLearner);
+  const promotion = isLearner ? `\`quorate ctl member promote ${data?.memberId}\` and ` : "";
+  return `${subject}; if this lasts, run ${promotion}${DEFRAGMENT}${finish}`;
 }

@@ -176,13 +176,14 @@ function checkAlarms(
   { machines, clusterId, members, serving }: ClusterView,
   { report }: TokenHints,
 ): readonly StatusFinding[] {
-  const witness = machines.find(({ data, alarms }) => data?.clusterId === clusterId && alarms !== undefined);
+  const own = machines.filter(({ data }) => data?.clusterId === clusterId);
+  const witness = own.find(({ alarms }) => alarms !== undefined);
   // Without a quorum, the last report is the only record of them.
   const reported = report?.clusterId === clusterId ? report?.health?.alarms : undefined;
   return (witness?.alarms ?? reported ?? []).map(({ member, type }) => {
     const name = members.find(({ id }) => id === member)?.name || `member ${member}`;
     const problem = `${name} has raised the ${type} alarm, which blocks writes`;
-    return createFinding("alarm", problem, type === "NOSPACE" ? adviseFull(serving) : CORRUPT_ADVICE);
+    return createFinding("alarm", problem, type === "NOSPACE" ? adviseFull(serving, own) : CORRUPT_ADVICE);
   });
 }
 

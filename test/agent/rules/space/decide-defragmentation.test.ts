@@ -3,6 +3,7 @@ import {
   checkRoomForCopy,
   chooseSuccessor,
   findReasonToWait,
+  mustWaitForBackup,
   needsDefragmentation,
 } from "#agent/rules/space/decide-defragmentation.ts";
 import { makeMachine, makeMembers } from "../builders.ts";
@@ -59,6 +60,7 @@ test.for([
   ["is healthy", makeOther(3), NONE, NONE],
   ["is being defragmented", makeOther(3, undefined, { isDefragmenting: true }), /being defr/, /being defr/],
   ["has no leader", makeOther(3, { role: "no-leader" }), /not healthy/, NONE],
+  ["is stopping", makeOther(3, undefined, { activity: { type: "stopping" } }), /about to stop/, NONE],
   ["lags", makeOther(3, makeSized(1, 1, { appliedIndex: -1001 })), /catching up/, NONE],
   ["is down", DOWN, /does not answer/, NONE],
   ["runs without its agent", WITHOUT_AGENT, /does not answer/, /does not answer/],
@@ -67,6 +69,13 @@ test.for([
   const find = (isFull: boolean) => findReasonToWait(makeMachine(1), [makeOther(2), third], isFull);
   expect(find(false) ?? "").toMatch(normally);
   expect(find(true) ?? "").toMatch(ifFull);
+});
+
+test("a defragmentation waits for the machine's backup, unless the database is full and both fit on the disk", () => {
+  const member = makeSized(1000, 500);
+  expect(mustWaitForBackup(makeMachine(1, { member, freeBytes: 1e10 }), false)).toBe(true);
+  expect(mustWaitForBackup(makeMachine(1, { member, freeBytes: 1564e6 }), true)).toBe(false);
+  expect(mustWaitForBackup(makeMachine(1, { member, freeBytes: 1563e6 }), true)).toBe(true);
 });
 
 test("the leadership goes to the healthy voter with the smallest database", () => {

@@ -21,11 +21,17 @@ test("a joining learner that is full is dealt with only once the voters have roo
   const learner = asLearner(FULL);
   const decide = (voterMb: number) =>
     decideDisarm(LEADER, [learner, makeOther(2, makeSized(voterMb))], JOINING);
-  expect(decide(500)).toEqual({ type: "learner", member: learner.member, fits: true });
+  expect(decide(500)).toEqual({ type: "learner", member: learner.member, canShrink: true });
   expect(decide(990).type).toBe("wait");
 });
 
-test("a learner whose quota is too small for the leader's database does not fit", () => {
-  const learner = asLearner(makeOther(3, makeSized(500, 500, { quotaBytes: 550e6 })));
-  expect(decideDisarm(LEADER, [learner], JOINING)).toMatchObject({ type: "learner", fits: false });
+test.for([
+  ["its quota is too small", makeOther(3, makeSized(500, 500, { quotaBytes: 550e6 }))],
+  ["its agent does not defragment", makeOther(3, makeSized(900), { managesSpace: false })],
+  ["its disk has no room for a copy", makeOther(3, makeSized(900), { freeBytes: 1e8 })],
+] as const)("a full learner cannot shrink if %s", ([, other]) => {
+  expect(decideDisarm(LEADER, [asLearner(other)], JOINING)).toMatchObject({
+    type: "learner",
+    canShrink: false,
+  });
 });

@@ -11,7 +11,7 @@ export function makeOther(n: number, member = makeSized(1), more: Partial<Machin
   return {
     member: { ...makeMember(n), id: BigInt(n) },
     isRunning: true,
-    status: makeMachine(n, { member, ...more }),
+    status: makeMachine(n, { member, managesSpace: true, freeBytes: 1e10, ...more }),
   };
 }
 

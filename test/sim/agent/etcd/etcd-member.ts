@@ -132,7 +132,6 @@ export class EtcdMember implements MemberProcess {
     if (random.chance(500)) data.flushed = data.applied;
     if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
     if (this.leader === undefined && random.chance(600)) this.campaign();
-    this.#growDatabase();
     if (!this.isReady && this.#isRemovedByPeers()) return this.exit(0);
     this.#probeLearners();
     if (!this.isLeader) return;
@@ -157,7 +156,7 @@ export class EtcdMember implements MemberProcess {
     const { settings, states } = this.host.world;
     // A new member has replayed the log, with all the history in it.
     const replayedBytes = data.dbBytes === 0 && data.cluster.keepsWholeLog ? data.applied.writtenBytes : 0;
-    if (this.isReady) data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes, replayedBytes);
+    data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes, replayedBytes);
     const isOverQuota = data.dbBytes >= (settings.quotaBytes ?? Number.POSITIVE_INFINITY);
     if (!isOverQuota || data.cluster.isFull || this.leader === undefined) return;
     data.cluster.alarms = [...data.cluster.alarms, { member: this.id, type: "NOSPACE" }];
@@ -264,6 +263,7 @@ export class EtcdMember implements MemberProcess {
       // The others hear of the commit in the next round.
       if (!peer.isReady || random.chance(800)) peer.data.applied = data.last;
       peer.isReady = true;
+      peer.#growDatabase();
     }
     return true;
   }

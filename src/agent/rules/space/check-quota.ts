@@ -1,0 +1,20 @@
+/** Keeps a machine out whose quota is too small, because its learner would raise the alarm for the whole cluster. Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import { humanBytes } from "#lib/go/human-bytes.ts";
+import type { MemberStatus } from "../machine-status.ts";
+import { QUOTA_SHARES } from "./quota-share.ts";
+
+/** A machine with the voters' own quota always passes, because a full cluster still needs its replacements. @throws RefusedError incompatible */
+export function checkQuota(quotaBytes: number, voters: readonly MemberStatus[]): void {
+  const isTooSmall = ({
+    dbBytes = 0,
+    quotaBytes: theirs = Number.POSITIVE_INFINITY,
+  }: MemberStatus): boolean => quotaBytes < theirs && dbBytes >= QUOTA_SHARES.full * quotaBytes;
+  const [smallest] = voters.toSorted((a, b) => (a.dbBytes ?? 0) - (b.dbBytes ?? 0));
+  if (smallest === undefined || !voters.every(isTooSmall)) return;
+  throw new RefusedError(
+    "incompatible",
+    `this machine's quota of ${humanBytes(quotaBytes)} is too small for the cluster's database of ${humanBytes(smallest.dbBytes ?? 0)}, so the cluster was not changed`,
+    { advice: `set --quota-backend-bytes to ${smallest.quotaBytes ?? -1}, as on the members` },
+  );
+}
