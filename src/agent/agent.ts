@@ -65,7 +65,7 @@ export class Agent {
     const { config, settings, hasJoinUrl } = this.#command;
     const { signal } = new AbortController();
     if (!hasJoinUrl) return explainBootstrapOnly({ config, logger: this.#logger, signal });
-    const { lines: decision, chosen = {} } = await explainJoin(this.#command, this.#logger);
+    const { lines: decision, chosen = {} } = await explainJoin(this.#command, this.#logger, true);
     const lines = [...decision, ...Object.entries(chosen).map(([setting, value]) => `${setting}: ${value}`)];
     try {
       openToken(settings.token, signal);

@@ -1,17 +1,25 @@
 /** The dry run on a real machine, for `quorate join --dry-run` and doctor. */
 import { setMaxListeners } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Logger } from "#lib/log/logger.ts";
 import { type PreparedMachine, prepareMachine } from "./defaults/prepare-machine.ts";
-import { type Explanation, explainStart } from "./explain-start.ts";
+import { type Explanation, explainStart, type ReadVersion } from "./explain-start.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
+import { askVersion } from "./member/process/try-etcd.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
 import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 
-/** Says what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port. */
+/**
+ * Says what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port.
+ * @param asksVersion Runs the member's program with `--version`. Doctor must not, because it examines other users' commands.
+ */
 export async function explainJoin(
   given: JoinCommand,
   logger: Logger,
+  asksVersion = false,
 ): Promise<Explanation & Pick<PreparedMachine, "chosen">> {
   const settings = pinToken(given.settings);
   const ended = new AbortController();
@@ -24,18 +32,24 @@ export async function explainJoin(
       { logger, signal, isDry: true },
     );
     await issue();
-    return { ...(await explain(command, logger, signal)), chosen };
+    const readVersion = () => askVersion(command.etcd, mkdtempSync(join(tmpdir(), "quorate-")), signal);
+    return { ...(await explain(command, logger, signal, asksVersion ? readVersion : undefined)), chosen };
   } finally {
     ended.abort();
   }
 }
 
-async function explain(command: JoinCommand, logger: Logger, signal: AbortSignal): Promise<Explanation> {
+async function explain(
+  command: JoinCommand,
+  logger: Logger,
+  signal: AbortSignal,
+  readVersion: ReadVersion | undefined,
+): Promise<Explanation> {
   const { settings } = command;
   const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
-    return await explainStart(machine, token, signal);
+    return await explainStart(machine, token, signal, readVersion);
   } finally {
     await port.close();
   }

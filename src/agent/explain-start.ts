@@ -11,6 +11,7 @@ import { POLL_MS, Replacement } from "./membership/replacement.ts";
 import type { Machine } from "./ports/machine.ts";
 import { decideJoin, describeMember, type JoinDecision, labelOf } from "./rules/decide-join.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
+import { checkVersion, type ProgramVersion } from "./rules/turnover/check-version.ts";
 import { LocalMachine } from "./state/local-machine.ts";
 import { closing } from "./support/closing.ts";
 import type { TokenReader } from "./token/token-reader.ts";
@@ -21,19 +22,23 @@ export interface Explanation {
   readonly lines: readonly string[];
 }
 
-/** @throws the errors with which the start would fail. */
+export type ReadVersion = () => Promise<ProgramVersion | undefined>;
+
+/** @param readVersion Without it, the versions are not compared. @throws the errors with which the start would fail. */
 export function explainStart(
   machine: Machine,
   token: TokenReader,
   signal: AbortSignal,
+  readVersion?: ReadVersion,
 ): Promise<Explanation> {
-  return explain(new LocalMachine(machine, token, signal), undefined, signal);
+  return explain(new LocalMachine(machine, token, signal), undefined, signal, readVersion);
 }
 
 async function explain(
   local: LocalMachine,
   peers: PeersVerdict | undefined,
   signal: AbortSignal,
+  readVersion?: ReadVersion,
 ): Promise<Explanation> {
   const { store, data, token, machine } = local;
   const step = chooseNextStep({ state: store.current, data, report: token.report, peers });
@@ -55,18 +60,18 @@ async function explain(
         introduction: token.report,
         isDry: true,
       };
-      return explain(local, await checkRestart(local, check, signal), signal);
+      return explain(local, await checkRestart(local, check, signal), signal, readVersion);
     }
     case "bootstrap": {
       const next = await openFounding(local, machine.logger, signal).look();
-      if (next.type === "join") return explain(local, { type: "founded" }, signal);
+      if (next.type === "join") return explain(local, { type: "founded" }, signal, readVersion);
       if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
       const reason =
         next.type === "found" ? "all founders have registered, including this machine" : next.reason;
       return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
     }
     case "join": {
-      if (data === undefined) return explainJoin(local, step.target, signal);
+      if (data === undefined) return explainJoin(local, step.target, signal, readVersion);
       const reason =
         peers?.type === "rejoin" ? peers.reason : "a recovery has replaced this member's cluster";
       return { type: "rejoin", lines: [`move the data aside, and join: ${reason}`] };
@@ -80,6 +85,7 @@ async function explainJoin(
   local: LocalMachine,
   target: JoinTarget,
   signal: AbortSignal,
+  readVersion?: ReadVersion,
 ): Promise<Explanation> {
   const { machine, askAgent } = local;
   const network = machine.openMembers(askAgent, signal);
@@ -100,6 +106,7 @@ async function explainJoin(
     throw error;
   });
   await checks.checkSettings(seen);
+  if (seen.versions !== undefined) checkVersion(await readVersion?.(), seen.versions);
   const newcomer = toNewcomer(machine, target.size);
   const decision = decideJoin({ ...newcomer, replaceAfterMs: 0 }, seen, false);
   const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };

@@ -50,6 +50,7 @@ import { LocalMachine } from "./state/local-machine.ts";
 import { untilAborted } from "./support/until-aborted.ts";
 import { type JoinLogger, type WaitLog, waitLog } from "./support/wait-log.ts";
 import { withScope } from "./support/with-scope.ts";
+import { Announcer } from "./token/announcer.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 import { watchMachine } from "./watch-machine.ts";
 
@@ -116,6 +117,9 @@ export class Supervisor implements AgentApi {
         this.#peers = result;
       }
       return { type: "exit", code: 0 };
+    } catch (error) {
+      if (error instanceof RefusedError) await this.#announceExit(error);
+      throw error;
     } finally {
       this.#stopping.abort(
         new RefusedError("not_running", `the agent of ${this.#machine.contact.name} is stopping`),
@@ -184,6 +188,19 @@ export class Supervisor implements AgentApi {
     this.#greeter.setParticipants(order.machines);
     // Two drivers must not use the staging folder at the same time.
     this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
+  }
+
+  /** The token would otherwise show for minutes that this machine is joining. Anybody with its URL can read the reason. */
+  async #announceExit({ code, problem }: RefusedError): Promise<void> {
+    const local = this.#local;
+    if (local.activity.type !== "waiting" || local.data !== undefined) return;
+    const reason =
+      code === "incompatible" ? `it has exited: ${problem}` : "it has exited with an error; see its log";
+    local.activity = { type: "waiting", reason };
+    const clock = this.#machine.clock(this.#life.signal);
+    const announcer = new Announcer(local.token, clock);
+    const announcing = announcer.update(this.#machine.contact, { kind: "waiting", reason });
+    await Promise.race([announcing.catch(() => undefined), clock.sleep(GREETING_MS)]);
   }
 
   /** Cleans up after the last process. */
@@ -419,6 +436,8 @@ export class Supervisor implements AgentApi {
           reason: "this member seems to have been removed, and its cluster has no quorum",
         };
       if (local.store.current.attempts.length > 0) return undefined;
+      if (decision.type === "reject")
+        this.#machine.logger.info("the member has stopped", { reason: decision.problem });
       return decision.type === "rejoin" ? decision : outcome;
     } catch (error) {
       if (!stop.aborted && !isExpected(error)) throw error;

@@ -6,6 +6,8 @@ import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import { type ClusterView, findMembership } from "../rules/status/cluster-view.ts";
 import type { CollectedBackups } from "./collect-backups.ts";
 
+const SLOW_MS = 30_000;
+
 /**
  * Asks one member after the other. A member that finds an earlier one's backup shares that destination, and takes none.
  * @returns the new backups, and a warning for each member that has failed. @throws EnvironmentError if all have.
@@ -14,6 +16,7 @@ export async function backUpNow(
   network: AgentNetwork,
   view: ClusterView,
   signal: AbortSignal,
+  onSlow: (note: string) => void = () => undefined,
 ): Promise<CollectedBackups> {
   const members = view.machines.filter((machine) => findMembership(machine, view)?.isLearner === false);
   // A member that has no leader at this moment is asked too, because its agent waits for an election.
@@ -23,6 +26,8 @@ export async function backUpNow(
   const byName = new Map<string, ListedBackup & { readonly machines: readonly string[] }>();
   const failures: Problem[] = [];
   for (const { name, address } of able) {
+    const note = `still waiting for the backup of ${name}; if the database is small, check its destination`;
+    const timer = setTimeout(() => onSlow(note), SLOW_MS).unref();
     try {
       const backup = await network.connect(address, signal).backUp({ taken: [...byName.keys()] });
       byName.set(backup.name, { ...backup, machines: [...(byName.get(backup.name)?.machines ?? []), name] });
@@ -30,6 +35,8 @@ export async function backUpNow(
       if (!isExpected(error)) throw error;
       const { problem, advice } = toProblem(error);
       failures.push({ problem: `${name}: ${problem}`, advice });
+    } finally {
+      clearTimeout(timer);
     }
   }
   const problems = failures.map(({ problem }) => problem);

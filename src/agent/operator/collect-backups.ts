@@ -41,6 +41,11 @@ export function collectBackups(
         "name a machine with --machine, or read the backups directly with --from; " +
         "if the members have their own peer CA, set --peer-cacert, --peer-cert and --peer-key",
     });
+  const listings = machines.flatMap(({ backups }) => backups ?? []);
+  if (listings.length > 0 && listings.every(({ problem }) => problem !== undefined))
+    throw new EnvironmentError("backup_failed", ["no machine can read its backups", ...warnings].join("; "), {
+      advice: "repair the destination, or read it from here with --from",
+    });
   throw new RefusedError("backup_missing", ["the machines list no backup", ...warnings].join("; "), {
     advice: machines.some(({ takesBackups }) => takesBackups)
       ? "wait for the first backup, or run `quorate status` to see why it fails"

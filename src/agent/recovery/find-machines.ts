@@ -1,7 +1,7 @@
 /** Steps 1 and 2 of a recovery, which `quorate status` shares: find the machines, and ask each of them. */
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { isExpected } from "#lib/errors.ts";
-import type { Report } from "#wire/signed/messages.ts";
+import type { Announcement, Report } from "#wire/signed/messages.ts";
 import { type InspectionQuery, NoAnswerError } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
@@ -21,6 +21,7 @@ const TARGETS_MAX = 1024;
 export interface Hints {
   readonly contacts: readonly Contact[];
   readonly report?: Report | undefined;
+  readonly announcements?: readonly Announcement[] | undefined;
   /** The token's size. */
   readonly size?: number | undefined;
   /** Why the token could not be read. */
@@ -44,7 +45,7 @@ export async function readHints(token: { read(): Promise<VerifiedState> }): Prom
   try {
     const { descriptor, registrations, report, announcements = [] } = await token.read();
     const contacts = [...(report?.members ?? registrations), ...announcements];
-    return { contacts, report, size: (report ?? descriptor)?.size };
+    return { contacts, report, announcements, size: (report ?? descriptor)?.size };
   } catch (error) {
     if (!isExpected(error)) throw error;
     return { contacts: [], error };

@@ -37,6 +37,7 @@ Usage: quorate backup --now
 
 With --now, the members take a backup that has every write up to now, one for each destination that
 they have in --backup-to. It fails unless at least one backup has been read back and listed.
+It waits for as long as the backups take. If you interrupt it, the backup in progress goes on.
 
 With --list, it asks the cluster's machines for the backups that they have made with --backup-to.
 
@@ -109,7 +110,7 @@ async function askMachines(values: Values): Promise<string> {
   const started = view.silent.filter(({ name, isLearner }) => name !== "" && !isLearner);
   const missed = [...agents.addresses, ...started.flatMap(listAgentAddresses)];
   const { backups, warnings } = values.now
-    ? await backUpNow(agents.network, view, signal)
+    ? await backUpNow(agents.network, view, signal, printNote)
     : collectBackups(survey, missed);
   for (const warning of warnings) printNote(`warning: ${printable(warning)}`);
   const rows = backups.map((each) => [...toCells(each), printable(each.machines.join(","))]);

@@ -80,7 +80,7 @@ export const leave = defineCommand({
     const readSize = values.force ? undefined : followSize(search, cluster);
     const others = await removeMembers(removal, (departure) => departure.leave({ name, isOwn, readSize }));
     if (others !== undefined) {
-      const line = `${name} is not a member; the cluster has ${others.map(labelOf).toSorted().join(", ")}`;
+      const line = `${name} is not a member any more; the cluster has ${others.map(labelOf).toSorted().join(", ")}`;
       process.stdout.write(`${printable(line)}\n`);
     }
     return 0;

@@ -307,6 +307,9 @@ async function runForCommand(run: Run, command: string): Promise<number> {
     const variables = { ...forClients, [FOLDER_VARIABLE]: resolve(run.folder.path) };
     return runCommand(command, variables, run.cluster.supervisor.reaper);
   });
+  // The mail of a cron job has only the output.
+  if (code && run.drill !== undefined)
+    printNote(`the backup has opened, but the command of --exec exited with ${code}`);
   return code ?? exitCodeOf(await run.signalled);
 }
 

@@ -2,6 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { DefaultCluster } from "#test/interop/agent/default-cluster.ts";
+import { awaitFindings } from "#test/interop/agent/operator.ts";
 import { both, etcd34, etcd35, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
@@ -58,4 +60,18 @@ test.for([
   const newcomer = await fleet.boot(kind, "1s");
   await fleet.settle([first, second, newcomer]);
   expect(newcomer.program.output).not.toContain("cannot tell the version");
+});
+
+test("a dry run rejects a wrong version, and quorate status says why such a machine has not joined", async (context) => {
+  const [lab, [etcd, kind]] = openLab(context, both(etcd35, etcd34));
+  const cluster = await DefaultCluster.open(lab, etcd, 1);
+  await cluster.found(["a"]);
+  expect(await cluster.operate("token", "resize", "2")).toMatchObject({ code: 0 });
+  for (const flags of [["--dry-run"], []]) {
+    const { program } = cluster.start("b", { kind, flags });
+    expect(await program.ends()).toMatchObject({ code: 1 });
+    expect(program.output).toContain("is too old for the cluster");
+  }
+  const { findings } = await awaitFindings(cluster, ["vacancy"]);
+  expect(findings[0]?.problem).toMatch(/b does not answer, and last said: it has exited: .* is too old/);
 });

@@ -28,10 +28,22 @@ const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
  * @throws RefusedError flags or listen_failed, EnvironmentError, or the signal's reason.
  */
 export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<ProgramVersion | undefined> {
-  const logged = parseProgramVersion(await runTrial(etcd, [], signal), etcd);
-  if (logged !== undefined) return logged;
-  // The log may be elsewhere. A script may drop the flag and start etcd, so this run needs a trial's precautions too.
-  const output = await runTrial(etcd, ["--version"], signal).catch((error: unknown) => {
+  const folder = join(agentFolder(etcd.config.dataDir), "trial");
+  const logged = parseProgramVersion(await runTrial(etcd, [], folder, signal), etcd);
+  // The log may be elsewhere.
+  return logged ?? askVersion(etcd, folder, signal);
+}
+
+/**
+ * A script may drop `--version` and start etcd, so this run needs a trial's precautions too.
+ * @param folder It is created and removed. @throws EnvironmentError, or the signal's reason.
+ */
+export async function askVersion(
+  etcd: EtcdCommand,
+  folder: string,
+  signal: AbortSignal,
+): Promise<ProgramVersion | undefined> {
+  const output = await runTrial(etcd, ["--version"], folder, signal).catch((error: unknown) => {
     if (!(error instanceof RefusedError)) throw error;
     return "";
   });
@@ -44,9 +56,13 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<P
  * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
  * @returns its output.
  */
-async function runTrial(etcd: EtcdCommand, flags: readonly string[], signal: AbortSignal): Promise<string> {
-  const { name, advertisePeerUrls, dataDir, walDir } = etcd.config;
-  const folder = join(agentFolder(dataDir), "trial");
+async function runTrial(
+  etcd: EtcdCommand,
+  flags: readonly string[],
+  folder: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const { name, advertisePeerUrls, walDir } = etcd.config;
   makeDataFolder(folder);
   const peer = createServer();
   try {

@@ -3,11 +3,11 @@ import type { MachineStatus } from "../machine-status.ts";
 import { checkRoomForCopy } from "./decide-defragmentation.ts";
 import { hasRoom } from "./quota-share.ts";
 
-const RAISE = "raise --quota-backend-bytes on each member";
+const RAISE = "raise etcd's --quota-backend-bytes (ETCD_QUOTA_BACKEND_BYTES) on each member";
 const DEFRAGMENT = "`quorate ctl defrag --cluster`";
 
 export function adviseNearQuota({ managesSpace }: Pick<MachineStatus, "managesSpace">): string {
-  const ways = `${RAISE}, delete keys that you do not need, or keep less history with --auto-compaction-retention`;
+  const ways = `${RAISE}, delete keys that you do not need, or keep less history with etcd's --auto-compaction-retention`;
   return `${managesSpace ? ways : `run ${DEFRAGMENT}; if that frees too little, ${ways}`} (see \`quorate docs cluster/space\`)`;
 }
 
@@ -26,7 +26,7 @@ export function adviseFull(leader: MachineStatus | undefined, machines: readonly
     return `no history is left to compact, so delete keys that you do not need and run \`quorate status\` again, or ${RAISE}; ${finish}`;
   const ways = `${RAISE}, or discard the history of all keys with \`quorate ctl compaction ${revision}\`; ${finish}`;
   return leader?.managesSpace
-    ? `the agents free the history that is older than --auto-compaction-retention; if that is too little or takes too long, ${ways}`
+    ? `the agents free the history that is older than etcd's --auto-compaction-retention; if that is too little or takes too long, ${ways}`
     : ways;
 }
 

@@ -28,7 +28,7 @@ export function checkCluster(view: ClusterView, hints: TokenHints): readonly Sta
       checkSplit(view) ??
       checkFormed(view) ??
       checkQuorum(view) ??
-      checkSize(view),
+      checkSize(view, hints),
     ...checkAlarms(view, hints),
     ...view.members.map((member) => checkMember(member, view)),
     ...findWeakMembers(view),
@@ -155,7 +155,7 @@ function mayVote(voter: ReportedMember, view: ClusterView): boolean {
   );
 }
 
-function checkSize(view: ClusterView): StatusFinding | undefined {
+function checkSize(view: ClusterView, { announcements = [] }: TokenHints): StatusFinding | undefined {
   const { members, machines, size = 0 } = view;
   const voters = members.filter(({ isLearner }) => !isLearner).length;
   if (voters >= size) return undefined;
@@ -163,9 +163,13 @@ function checkSize(view: ClusterView): StatusFinding | undefined {
     (machine) => findMembership(machine, view)?.isLearner ?? machine.data?.state !== "left",
   );
   const missing = size - voters - joining.length;
+  // A machine that the cluster has rejected no longer runs an agent that could be asked.
+  const lastWords = announcements
+    .filter(({ name }) => ![...machines, ...members].some((each) => each.name === name))
+    .map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`);
   return createFinding(
     "vacancy",
-    `the cluster has ${voters} of its ${size} voters`,
+    [`the cluster has ${voters} of its ${size} voters`, ...lastWords].join("; "),
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate token resize\``
       : `wait for ${joining.map(({ name }) => name).join(", ")} to join`,

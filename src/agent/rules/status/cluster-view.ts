@@ -1,5 +1,5 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
-import type { Report, ReportedMember } from "#wire/signed/messages.ts";
+import type { Announcement, Report, ReportedMember } from "#wire/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
 import { type ClusterMembers, hasLeader, type MachineStatus } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
@@ -9,6 +9,7 @@ import type { SecretStatus } from "./secret-status.ts";
 export interface TokenHints {
   readonly report?: Pick<Report, "clusterId" | "members" | "health" | "lastBackup"> | undefined;
   readonly size?: number | undefined;
+  readonly announcements?: readonly Pick<Announcement, "name" | "reason">[] | undefined;
   /** The command's own secrets, the current one first. */
   readonly secrets?: readonly SecretStatus[] | undefined;
   /** Why the token could not be read. */

@@ -233,6 +233,11 @@ function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<F
 }
 
 function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generator<Finding> {
+  // An agent moves the leadership before it defragments the leader, and that is no sign of trouble.
+  const planned = answered.reduce(
+    (sum, { metrics }) => sum + (metrics.get("etcd_disk_backend_defrag_duration_seconds_count") ?? 0),
+    0,
+  );
   const rates = answered.flatMap(({ metrics }) => {
     const seen = metrics.get("etcd_server_leader_changes_seen_total");
     const start = metrics.get("process_start_time_seconds");
@@ -241,7 +246,8 @@ function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generato
   });
   const worst = rates
     .filter(
-      ({ changes, hours }) => changes >= LEADER_CHANGES_MIN && changes / hours > LEADER_CHANGES_PER_HOUR_MAX,
+      ({ changes, hours }) =>
+        changes - planned >= LEADER_CHANGES_MIN && changes / hours > LEADER_CHANGES_PER_HOUR_MAX,
     )
     .toSorted((a, b) => b.changes / b.hours - a.changes / a.hours)[0];
   if (worst === undefined) return;

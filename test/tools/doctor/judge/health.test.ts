@@ -107,15 +107,17 @@ test("doctor reports a database at 80 percent of its quota, and a NOSPACE alarm 
 });
 
 test("only frequent leader changes are reported", () => {
-  const changes = (count: number, hours: number): string[] =>
+  const changes = (count: number, hours: number, defragmentations = 0): string[] =>
     codes(
       endpoint([], {
         etcd_server_leader_changes_seen_total: count,
+        etcd_disk_backend_defrag_duration_seconds_count: defragmentations,
         process_start_time_seconds: NOW.getTime() / 1000 - hours * 3600,
       }),
     );
   expect(changes(4, 0.1)).toEqual([]);
   expect(changes(5, 0.1)).toEqual(["leader_changes"]);
+  expect(changes(5, 0.1, 1)).toEqual([]);
   expect(changes(50, 24)).toEqual([]);
   expect(changes(200, 24)).toEqual(["leader_changes"]);
 });
