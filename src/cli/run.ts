@@ -85,7 +85,7 @@ export const COMMANDS: CommandLoaders = {
   },
   backup: {
     group: "Use and repair a cluster",
-    summary: "list and fetch a cluster's backups",
+    summary: "take, list and fetch a cluster's backups",
     load: async () => (await import("./commands/backup.ts")).backup,
   },
   restore: {

@@ -31,6 +31,8 @@ async function openAgent(more: Partial<MachineStatus> = {}, flags: readonly stri
     attempts: [],
     lineage: undefined,
     driving: undefined,
+    isDefragmenting: undefined,
+    backup: undefined,
     size: 1,
     time: Date.now(),
     ...more,

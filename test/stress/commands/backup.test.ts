@@ -55,7 +55,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
 });
 
 test.for([
-  ["backup --discovery http://127.0.0.1:1/a saved.db", "missing --list or --from"],
+  ["backup --discovery http://127.0.0.1:1/a saved.db", "missing --now, --list or --from"],
   ["backup --to backups --keep 14", "use `quorate registry backup`"],
   ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
