@@ -18,6 +18,7 @@ export const EVENTS = [
   "wiped",
   "diskFull",
   "burst",
+  "fragmented",
   "copied",
   "backupDamaged",
   "backupsHidden",

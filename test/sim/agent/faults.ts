@@ -17,9 +17,11 @@ interface Scene {
   readonly later: (repair: () => unknown) => void;
 }
 
-function suffer(condition: Condition): (scene: Scene) => void {
+/** @param spreads Whether it may strike all machines at once. */
+function suffer(condition: Condition, spreads = false): (scene: Scene) => void {
   return ({ world, host, some, later }) => {
-    for (const each of world.random.chance(300) ? some : [host]) {
+    const few = world.random.chance(300) ? some : [host];
+    for (const each of spreads && world.random.chance(500) ? world.hosts : few) {
       each.note(`suffers: ${condition}`);
       each.conditions.add(condition);
       later(() => each.conditions.delete(condition));
@@ -64,9 +66,15 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   stopped: ({ host }) => host.agent?.stop.abort(),
   paused: ({ world, host }) => (host.pausedUntilMs = world.time.now + world.random.between(1000, 20_000)),
   lagging: suffer("lagging"),
-  unreadable: suffer("unreadable"),
+  // Certificates that were issued together expire together.
+  unreadable: suffer("unreadable", true),
   crashLoop: suffer("crashLoop"),
   diskFull: suffer("diskFull"),
+  fragmented({ world, some }) {
+    const bytes = 0.8 * (world.settings.quotaBytes ?? 0);
+    for (const { volume } of some)
+      if (volume.data) volume.data.dbBytes = Math.max(volume.data.dbBytes, bytes);
+  },
   burst({ world, host }) {
     if (host.member !== undefined)
       host.member.data.cluster.burstBytes += world.random.between(20_000, 120_000);
@@ -203,6 +211,9 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
   const first = events.find((event) => event === enabled[0]);
   if (first !== undefined) time.after(random.below(forMs / 2), () => strike(first));
   if (events.length > 0) {
+    // Only these clusters can show what the agents do about space, so they do not leave it to chance.
+    if (world.settings.quotaBytes !== undefined)
+      time.after(random.below(forMs / 2), () => strike(random.pick(["burst", "burst", "fragmented"])));
     for (let count = random.between(0, 8); count > 0; count--)
       time.after(random.below(random.pick([3000, forMs, forMs])), () => strike(random.pick(events)));
     // An attempt is short, so random times would seldom hit it.
