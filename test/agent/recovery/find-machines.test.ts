@@ -110,7 +110,11 @@ describe("the search for machines", () => {
 
 describe("the token's hints", () => {
   it("are the founders until there is a report", async () => {
-    expect(await readHints(stubToken().service)).toEqual({ contacts: FOUNDING.registrations, size: 5 });
+    expect(await readHints(stubToken().service)).toEqual({
+      contacts: FOUNDING.registrations,
+      announcements: [],
+      size: 5,
+    });
   });
 
   it("are the reported and the announced machines", async () => {
@@ -119,6 +123,7 @@ describe("the token's hints", () => {
     expect(await readHints(stubToken({ report, announcements }).service)).toEqual({
       contacts: [...report.members, ...announcements],
       report,
+      announcements,
       size: 3,
     });
   });

@@ -24,9 +24,8 @@ const server = createServer({ requestTimeout: 0 }, (incoming, outgoing) => {
   const { method, headers, url: path } = incoming;
   const forwarded = request(upstreamUrl, { method, headers, path, agent: false }, (response) => {
     // A fault may have closed the connection while the server was working.
-    if (outgoing.destroyed) return void response.destroy();
-    outgoing.writeHead(response.statusCode ?? 502, response.headers);
-    pipeline(response, outgoing, () => {});
+    if (outgoing.destroyed) response.destroy();
+    else pipeline(response, outgoing.writeHead(response.statusCode ?? 502, response.headers), () => {});
   });
   forwarded.on("error", () => outgoing.destroy());
   pipeline(incoming, forwarded, () => {});
