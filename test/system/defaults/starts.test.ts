@@ -1,10 +1,10 @@
 /** How the defaults behave off the normal path, and beside settings or data that were there first. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { encryptedFormat } from "#agent/backup/backup-format.ts";
-import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
 import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import { must } from "#lib/assert.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { DefaultCluster, SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { reported } from "#test/interop/agent/under-join.ts";
@@ -70,16 +70,20 @@ test("an empty database on a small disk is backed up, and the old backups are th
   const cluster = await DefaultCluster.open(lab, etcd, 1);
   const folder = join(lab.dir, "backups");
   const format = encryptedFormat(requireJoinUrl(cluster.joinUrl).key);
-  const old = ["2020-01-01T10:00Z", "2020-01-02T10:00Z", "2020-01-02T11:00Z"].map((time) =>
-    format.nameOf({ ...NO_CLUSTER, time: Date.parse(time) }),
-  );
-  mkdirSync(folder);
-  for (const name of old) writeFileSync(join(folder, name), "");
   const flags = [`--backup-to=${folder}`, "--backup-keep=daily=2", `--data-dir=${disk.dir}/a`];
   const { program } = cluster.start("a", { place: disk.place, flags });
   await program.says(/saved a backup|the backup failed/);
-  await program.stop();
-  expect(readdirSync(folder).toSorted()).toEqual([old[0], old[2], expect.stringContaining("-g1-")]);
+  const first = must(format.parse(readdirSync(folder)[0] ?? ""), () => "there is no backup");
+
+  // Only the cluster's own backups expire at once.
+  const old = ["2020-01-01T10:00Z", "2020-01-02T10:00Z", "2020-01-02T11:00Z"].map((time) =>
+    format.nameOf({ ...first, time: Date.parse(time) }),
+  );
+  for (const name of old) writeFileSync(join(folder, name), "");
+  expect(await cluster.operate("backup", "--now")).toMatchObject({ code: 0 });
+  await expect
+    .poll(() => readdirSync(folder).toSorted())
+    .toEqual([old[0], old[2], expect.not.stringContaining("-2020")]);
 });
 
 test("a member that cannot issue certificates never trusts the old secret while it claims to have dropped it", async (context) => {
