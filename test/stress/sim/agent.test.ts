@@ -6,7 +6,7 @@ import { Report } from "#test/sim/report.ts";
 /** A slice of what `npm run sim` runs, and more of the few seeds that have real signatures. */
 const SEEDS = [
   ...Array.from({ length: 399 }, (_, at) => at + 1),
-  ...Array.from({ length: 20 }, (_, at) => 400 + 300 * at),
+  ...Array.from({ length: 40 }, (_, at) => 400 + 300 * at),
 ];
 
 test(`${SEEDS.length} simulated clusters meet every fault and every obstacle without a violation`, async () => {
