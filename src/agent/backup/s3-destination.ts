@@ -63,7 +63,9 @@ export class S3Destination implements Destination {
   }
 
   async put(name: string, content: Chunks): Promise<void> {
-    const [s3, options, object] = [await this.#open(), this.#options, this.#object(name)];
+    const s3 = await this.#open();
+    const options = this.#options;
+    const object = this.#object(name);
     const patient: CallOptions = { ...options, steps: COMPLETION_STEPS };
     const parts = [];
     let upload: (typeof object & { UploadId: string | undefined }) | undefined;

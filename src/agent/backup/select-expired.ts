@@ -10,7 +10,7 @@ const MONDAY_MS = 4 * DAY_MS;
 /** Longer than the longest `--backup-interval`, so a cluster that still runs has stored a backup by then. */
 const SILENCE_MS = WEEK_MS + DAY_MS;
 
-/** What the cluster knows beyond the listing. */
+/** The facts that retention needs and that the listing does not show. */
 export interface RetentionFacts {
   /** The clusters that it has replaced while a majority of their members was stopped, so that they cannot go on. */
   readonly endedIds: readonly string[];

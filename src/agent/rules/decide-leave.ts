@@ -97,7 +97,8 @@ function holdForCopies(
 
 /** A joining machine goes first, then an unhealthy member, and then the last name, as in a StatefulSet. */
 function surplusOf(size: number, seen: Roster): Member | undefined {
-  const [voters, learner] = [votersOf(seen), findJoiningLearner(seen)];
+  const voters = votersOf(seen);
+  const learner = findJoiningLearner(seen);
   if (voters.length >= size && learner !== undefined) return learner;
   if (voters.length <= size) return undefined;
   const sorted = voters.toSorted(byName);

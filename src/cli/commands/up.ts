@@ -335,7 +335,7 @@ async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number>
   const path = shellQuoted(folder.path);
   const data = isDefaultFolder ? "" : ` --data-dir ${path}`;
   const began = performance.now();
-  screen.note(summaryOf(cluster.plan, folder));
+  screen.note(formatSummary(cluster.plan, folder));
   const showCluster = (): Promise<void> => {
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
     const hints = listHints(run, quorate, data);
@@ -403,7 +403,7 @@ async function show(
   screen.note("stopping");
 }
 
-function summaryOf(
+function formatSummary(
   { members, size, bootstrap, servicePort, dnsPort }: Plan,
   { path }: ClusterFolder,
 ): string {

@@ -30,7 +30,7 @@ export interface FleetOptions {
 }
 
 interface ImageSettings {
-  /** Of `quorate join`. */
+  /** The flags for `quorate join`. */
   readonly flags: readonly string[];
   readonly memberFlags?: readonly string[];
   readonly env: Variables;

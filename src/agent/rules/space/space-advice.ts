@@ -1,4 +1,4 @@
-/** What an operator can do about a database that the agents cannot shrink any further. Pure. */
+/** Advises the operator when the agents cannot shrink a database any further. Pure. */
 import type { MachineStatus } from "../machine-status.ts";
 import { checkRoomForCopy } from "./decide-defragmentation.ts";
 import { hasRoom } from "./quota-share.ts";

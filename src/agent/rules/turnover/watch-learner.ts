@@ -1,7 +1,7 @@
 /** Judges whether the voters reach a learner, and whether it makes progress (docs/internals/replacement.md, "Learners"). Pure. */
 import type { MemberStatus } from "../machine-status.ts";
 
-/** What one voter says about its own calls to the learner's peer port. */
+/** One voter's report on whether it reaches the learner's peer port. */
 export interface Call {
   readonly voter: string;
   /** Absent if the voter reaches the learner. */

@@ -13,7 +13,7 @@ export const HEALING_MS = 360_000;
 
 const SIZE = 3;
 const REPLACE_AFTER = "30s";
-/** As in the packaged unit, which also does not restart a member that has left. */
+/** The packaged unit waits this long before a restart. It does not restart a member that has left. */
 const RESTART_MS = 5000;
 const EXIT_LEFT = 4;
 const REFUSAL_MS = 15_000;
