@@ -294,6 +294,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   data: v.optional(DATA_STATUS),
   aside: defineList(DATA_STATUS),
   member: v.optional(MEMBER_STATUS),
+  isUnpromoted: v.optional(v.boolean()),
   isDefragmenting: v.optional(v.boolean()),
   faults: defineList(MACHINE_FAULT),
   contacts: defineList(CONTACT),

@@ -24,7 +24,7 @@ export function collectBackups(
     .filter(([address]) => machines.length === 0 || missed.includes(address))
     .map(([address, { text }]) => `cannot ask the agent at ${address}: ${text}`);
   for (const { name, backups } of machines) {
-    if (backups?.problem !== undefined) warnings.push(`${name} cannot list its backups: ${backups.problem}`);
+    if (backups?.problem !== undefined) warnings.push(`${name}: ${backups.problem}`);
     for (const backup of backups?.found ?? []) {
       if (backups?.damaged.includes(backup.name)) warnings.push(`${name} has found ${backup.name} damaged`);
       else

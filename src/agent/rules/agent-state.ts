@@ -48,7 +48,7 @@ export interface RememberedBackups {
 /** A backup that retention must keep for a restore. */
 export interface HeldBackup {
   readonly name: string;
-  /** That of the attempt. A cluster with this generation or a higher one ends the need. */
+  /** The attempt's generation. A cluster with this generation or a higher one ends the need. */
   readonly generation: number;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly since: number;

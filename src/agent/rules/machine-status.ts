@@ -24,6 +24,8 @@ export interface MachineStatus extends Contact {
   readonly aside: readonly DataStatus[];
   /** Undefined unless the member's process runs. */
   readonly member?: MemberStatus | undefined;
+  /** Whether the data belongs to a learner that this machine has started, and that has never had a vote. */
+  readonly isUnpromoted?: boolean | undefined;
   /** Whether the member is being defragmented, or is about to be. Its clients then get no answers. */
   readonly isDefragmenting?: boolean | undefined;
   readonly faults: readonly MachineFault[];

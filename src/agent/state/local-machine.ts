@@ -241,6 +241,7 @@ export class LocalMachine implements AgentContext {
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),
       member: this.#member,
+      isUnpromoted: this.countUnpromoted(data?.clusterId) > 0 || undefined,
       isDefragmenting: this.isDefragmenting || this.#member?.isDefragmenting,
       faults: [...this.#faults.values()],
       alarms: hasLeader(this.#member) ? this.alarms : undefined,

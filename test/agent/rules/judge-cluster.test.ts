@@ -341,7 +341,7 @@ describe("the status around a recovery", () => {
     const old = (n: number, data = {}) => answer(n, { ...WAITING, lineage: LINEAGE }, data);
     const verdict = judge([recovered, old(2), old(3)]);
     expect(listCodes(verdict)).toEqual(["vacancy"]);
-    expect(readFirst(verdict)).toMatch(/1 of its 3 voters; wait for m2, m3 to/);
+    expect(readFirst(verdict)).toMatch(/1 of its 3 voters; .*; wait for m2, m3 to/);
     expect(readFirst(judge([recovered, answer(2, SPARE), old(3, { state: "left" })]))).toContain(
       "on 1 more machine",
     );
@@ -450,11 +450,29 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     ["low-disk", { ...WAITING, data: undefined, freeBytes: 0, freeWalBytes: 1e9 }, /data directory/],
     ["left", { ...WAITING, data: createData(4, { state: "left" }) }, /stop/],
     ["removed", { ...WAITING, data: createData(4, { state: "removed" }) }, /--rejoin/],
+    [
+      "removed",
+      { ...WAITING, data: createData(4, { state: "removed" }), isUnpromoted: true },
+      /tries again by itself; check that the firewall/,
+    ],
     ["other-cluster", { ...WAITING, data: createData(3, { clusterId: "c9" }) }, /c9/],
   ])("only warns of %s (case %#)", ([code, more, text]) => {
     const verdict = judge([...THREE, answer(4, more)]);
     expect([verdict.state, ...listCodes(verdict)]).toEqual(["healthy", `${code} m4`]);
     expect(readFirst(verdict)).toMatch(text);
+  });
+
+  it("says why a machine does not fill a vacancy", () => {
+    const pair = { members: MEMBERS.slice(0, 2) };
+    const activity = { type: "waiting", reason: "m1 cannot reach port 2380" } as const;
+    const verdict = judge([answer(1, {}, pair), answer(2, {}, pair), answer(3, { ...SPARE, activity })]);
+    expect(readFirst(verdict)).toMatch(/m3 is waiting: m1 cannot reach port 2380; .*join-checks/);
+  });
+
+  it("points to the firewall while a learner is not promoted", () => {
+    const list = { members: [...MEMBERS.slice(0, 2), listMember(3, { isLearner: true })] };
+    const verdict = judge([1, 2, 3].map((n) => answer(n, {}, list)));
+    expect(readFirst(verdict)).toMatch(/wait for m3 to join; if this lasts, check that the firewall/);
   });
 
   it("ignores the alarms of a machine in another cluster", () => {

@@ -12,7 +12,13 @@ import { hasLeader } from "../machine-status.ts";
 import { describeSilence, type SilentMember } from "../silent-members.ts";
 import { adviseFull } from "../space/space-advice.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate, type TokenHints } from "./cluster-view.ts";
-import { BOTH_JOIN_URLS, createFinding, SEE_LOG, type StatusFinding } from "./status-finding.ts";
+import {
+  BOTH_JOIN_URLS,
+  CHECK_LEARNER,
+  createFinding,
+  SEE_LOG,
+  type StatusFinding,
+} from "./status-finding.ts";
 
 const CERTIFICATE_ADVICE =
   "renew any peer certificate that has expired; if the members have their own CA, give this command --peer-cacert, --peer-cert and --peer-key, or run it as root on a member with --data-dir";
@@ -167,12 +173,18 @@ function checkSize(view: ClusterView, { announcements = [] }: TokenHints): Statu
   const lastWords = announcements
     .filter(({ name }) => ![...machines, ...members].some((each) => each.name === name))
     .map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`);
+  const obstacles = joining
+    .filter(({ activity }) => activity.type === "waiting" && activity.reason !== undefined)
+    .map(({ name, activity }) => `${name} is waiting: ${activity.reason}`);
+  const ifSlow = members.some(({ isLearner }) => isLearner)
+    ? CHECK_LEARNER
+    : "see `quorate docs cluster/join-checks`";
   return createFinding(
     "vacancy",
-    [`the cluster has ${voters} of its ${size} voters`, ...lastWords].join("; "),
+    [`the cluster has ${voters} of its ${size} voters`, ...obstacles, ...lastWords].join("; "),
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate token resize\``
-      : `wait for ${joining.map(({ name }) => name).join(", ")} to join`,
+      : `wait for ${joining.map(({ name }) => name).join(", ")} to join; if this lasts, ${ifSlow}`,
   );
 }
 

@@ -12,7 +12,13 @@ import { listData } from "../silent-members.ts";
 import { formatQuotaShare, getQuotaShare, QUOTA_SHARES } from "../space/quota-share.ts";
 import { adviseNearQuota } from "../space/space-advice.ts";
 import { type ClusterView, findMembership, hasInvalidCertificate } from "./cluster-view.ts";
-import { createFinding, SEE_LOG, type StatusCode, type StatusFinding } from "./status-finding.ts";
+import {
+  CHECK_LEARNER,
+  createFinding,
+  SEE_LOG,
+  type StatusCode,
+  type StatusFinding,
+} from "./status-finding.ts";
 
 /** A smaller difference between two clocks may be the time that the answer took. */
 const MINUTE_MS = 60_000;
@@ -93,6 +99,12 @@ function checkData(machine: AnsweringMachine, view: ClusterView): StatusFinding 
       "other-cluster",
       `${name} has the data of another cluster, ${data.clusterId}`,
       `check its join URL and its data directory; if both are right, ${rejoin}`,
+    );
+  if (machine.isUnpromoted)
+    return createFinding(
+      "removed",
+      `the learner on ${name} was removed before it got a vote`,
+      `the machine tries again by itself; ${CHECK_LEARNER}`,
     );
   return createFinding("removed", `${name} is no longer a member`, rejoin);
 }

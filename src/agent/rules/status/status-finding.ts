@@ -57,6 +57,8 @@ export interface StatusFinding {
 
 export const BOTH_JOIN_URLS =
   "the new join URL in QUORATE_JOIN_URL and the old one in QUORATE_PREVIOUS_JOIN_URL";
+export const CHECK_LEARNER =
+  "check that the firewall lets the voters reach the learner's peer port, and read the learner's log";
 export const SEE_LOG = "see the log of `quorate join` on that machine";
 
 export function createFinding(code: StatusCode, problem: string, advice: string): StatusFinding {
