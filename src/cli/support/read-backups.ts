@@ -1,11 +1,13 @@
 /** Lists or fetches the backups in a destination, for a cluster and for the registry alike. */
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import type { BackupFormat } from "#agent/backup/backup-format.ts";
 import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { findOriginal, rejectCopy } from "#agent/rules/backups/find-original.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { temporaryTarget } from "#lib/files/write-file.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, text, withoutVariable } from "#lib/flags/flags.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -49,6 +51,7 @@ export async function readBackups(
     throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}`, { advice });
   }
   if (file === undefined) return alignColumns([kind.headings, ...backups.map(kind.toCells)]).join("\n");
+  removeUnfinished(file);
   const [newest] = backups;
   if (newest !== undefined && time === "") rejectCopy(newest, all, "--time");
   const original = newest && findOriginal(newest, all);
@@ -58,4 +61,15 @@ export async function readBackups(
     printNote(`warning: ${problem}`),
   );
   return `Backup of ${formatTime(taken.time)} saved at ${file}`;
+}
+
+/** A command that was killed while it wrote this file has left decrypted data beside it. */
+function removeUnfinished(file: string): void {
+  const folder = dirname(file);
+  try {
+    const unfinished = readdirSync(folder).filter((name) => temporaryTarget(name) === basename(file));
+    for (const name of unfinished) rmSync(join(folder, name));
+  } catch {
+    // If the folder is unusable, the write that follows says so.
+  }
 }

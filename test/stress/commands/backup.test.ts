@@ -1,6 +1,6 @@
 /** `quorate backup --from`, and the flags for backups. */
 
-import { existsSync, readFileSync, truncateSync } from "node:fs";
+import { existsSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
@@ -32,6 +32,8 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   const backup = (...args: string[]) =>
     quorate(["backup", "--from", folder, "--discovery", joinUrlOf(key), ...args]);
   const [first, second, none] = [join(folder, "1.db"), join(folder, "2.db"), join(folder, "none.db")];
+  const leftByKill = join(folder, "tmp12345678-2.db");
+  writeFileSync(leftByKill, "dat");
   const [listed, fetched, , foreign, mistimed] = await Promise.all([
     backup(),
     backup(second),
@@ -49,6 +51,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   expect(fetched.stdout).toBe(`Backup of 2026-01-02T00:00:00Z saved at ${second}\n`);
   expect(fetched.stderr).toContain(`warning: backup ${newest} is damaged`);
   expect([first, second].map((file) => readFileSync(file, "utf8"))).toEqual(["data 1", "data 2"]);
+  expect(existsSync(leftByKill)).toBe(false);
   expect([foreign.code, existsSync(none)]).toEqual([1, false]);
   expect(foreign.stderr).toContain("has no backup of this cluster");
   expect(mistimed.stderr).toContain("from yesterday; omit --time and FILE to list the times");
