@@ -1,7 +1,7 @@
 /** The agents keep room in the database of real members, and their advice works where they cannot. */
 import { describe, expect, test } from "vitest";
 import { DefaultCluster, type DefaultMachine, SERVING } from "#test/interop/agent/default-cluster.ts";
-import { awaitFindings, awaitHealthy } from "#test/interop/agent/operator.ts";
+import { awaitFindings, awaitHealthy, type ClusterStatus } from "#test/interop/agent/operator.ts";
 import { reported } from "#test/interop/agent/under-join.ts";
 import { ETCDS, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
@@ -29,6 +29,15 @@ async function readAdvice(cluster: DefaultCluster): Promise<string> {
   return findings.find(({ code }) => code === "alarm")?.advice ?? "";
 }
 
+async function awaitNearQuotaAtMost(cluster: DefaultCluster, count: number): Promise<void> {
+  const check = async (): Promise<true> => {
+    const { findings } = JSON.parse((await cluster.operate("status", "--json")).output) as ClusterStatus;
+    expect(findings.filter(({ code }) => code === "near-quota").length).toBeLessThanOrEqual(count);
+    return true;
+  };
+  await eventually(`at most ${count} members are near their quota`, check, SLOW_POLL_MS);
+}
+
 /** Runs every `quorate ctl` command that the advice names, in its order. */
 async function follow(cluster: DefaultCluster, advice: string): Promise<void> {
   const commands = [...advice.matchAll(/`quorate (ctl [^`]+)`/g)].map(([, command = ""]) => command);
@@ -53,6 +62,8 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
 
       await fill(cluster, a, () => "large");
       await Promise.any(machines.map(({ program }) => program.says(DISARMED)));
+      // The alarm can end before the history has expired. The members then shrink later, one after the other.
+      for (const count of [2, 1]) await awaitNearQuotaAtMost(cluster, count);
       await awaitHealthy(cluster);
       expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
       expect(await cluster.etcdctl(a, "get", "key")).toBe("key\nkept");

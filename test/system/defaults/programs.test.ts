@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { DefaultCluster, SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
+import { awaitHealthy } from "#test/interop/agent/operator.ts";
 import { reported } from "#test/interop/agent/under-join.ts";
 import { ETCDS, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -50,6 +51,8 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
       cluster.start("a");
       cluster.start("b");
       expect(await recovering).toMatchObject({ code: 0 });
+      // The token may still have the old cluster's report, which lists the same names.
+      await awaitHealthy(cluster);
       await reported(cluster.joinUrl, "a", "b", "d");
       expect(await cluster.etcdctl(b, "get", "key")).toBe("key\nold");
     });

@@ -80,8 +80,9 @@ test.for([
     await balancer.says(/Server etcd\/infra2 is UP, reason: Layer7 check passed, code: 200/);
 
     // The last member still accepts connections, so only its agent's answer can take it out.
+    const mark = balancer.mark();
     await Promise.all(machines.slice(0, 2).map((machine) => machine.stop("SIGKILL")));
-    await balancer.says(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/);
+    await balancer.says(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/, mark);
     expect(await ask(lab, place, 3, "/readyz")).toBe("infra3 has no leader: 503");
   },
 );
