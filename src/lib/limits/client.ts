@@ -1,0 +1,40 @@
+/** The one notion of a client, by which turns, connections, rates and storage are counted. Pure. */
+import ipaddr from "ipaddr.js";
+
+/** One machine can use many addresses, so every limit counts the network first, and then the address within it. */
+export interface Client {
+  /** An IPv4 /24 or an IPv6 /48, such as `203.0.113.0/24`. These are the smallest networks that the internet routes. */
+  readonly network: string;
+  /** An IPv4 address or an IPv6 /64, such as `2001:db8:0:1::/64`, because an IPv6 host can choose any address in it. */
+  readonly address: string;
+}
+
+/** A request looks its client up several times, and parsing is slow. The cache is emptied at this size. */
+const CACHED_MAX = 10_000;
+const cache = new Map<string, Client>();
+
+/** @param ip An IP address. Any other text, such as a name for work without a client, is a network of its own. */
+export function identifyClient(ip: string): Client {
+  const cached = cache.get(ip);
+  if (cached !== undefined) return cached;
+  // An address from a header is a substring, which keeps the whole header in memory. A copy does not.
+  const copy = ip.split("").join("");
+  const client = parseClient(copy);
+  if (cache.size === CACHED_MAX) cache.clear();
+  cache.set(copy, client);
+  return client;
+}
+
+function parseClient(ip: string): Client {
+  const isValid = ip.includes(":") ? ipaddr.IPv6.isValid(ip) : ipaddr.IPv4.isValidFourPartDecimal(ip);
+  if (!isValid) return { network: ip, address: ip };
+  const parsed = ipaddr.process(ip);
+  if (parsed instanceof ipaddr.IPv4)
+    return { network: `${parsed.octets.slice(0, 3).join(".")}.0/24`, address: parsed.toString() };
+  return { network: formatPrefix(parsed, 48), address: formatPrefix(parsed, 64) };
+}
+
+function formatPrefix({ parts }: ipaddr.IPv6, bits: 48 | 64): string {
+  const masked = parts.map((part, at) => (at < bits / 16 ? part : 0));
+  return `${new ipaddr.IPv6(masked).toRFC5952String()}/${bits}`;
+}
