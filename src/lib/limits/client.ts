@@ -9,6 +9,9 @@ export interface Client {
   readonly address: string;
 }
 
+/** A network gets this many times the allowance of one address, unless a limit states another multiple. */
+export const NETWORK_FACTOR = 10;
+
 /** A request looks its client up several times, and parsing is slow. The cache is emptied at this size. */
 const CACHED_MAX = 10_000;
 const cache = new Map<string, Client>();

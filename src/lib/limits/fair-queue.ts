@@ -22,6 +22,12 @@ export class FairQueue<T extends FairUser> {
   /** The time that a user would have got if it had always been waiting. */
   #clockMs = 0;
   #arrivals = 0;
+  readonly #newcomerCreditMs: number;
+
+  /** With `trustsNewcomers`, a new user counts as one that has been idle. Set it if users cannot change their identity. */
+  constructor({ trustsNewcomers = false } = {}) {
+    this.#newcomerCreditMs = trustsNewcomers ? CREDIT_MS : NEWCOMER_CREDIT_MS;
+  }
 
   /** The waiting user that has used the least. */
   get next(): T | undefined {
@@ -53,7 +59,7 @@ export class FairQueue<T extends FairUser> {
 
   #positionOf({ usedMs }: T): number {
     return usedMs === undefined
-      ? this.#clockMs - NEWCOMER_CREDIT_MS
+      ? this.#clockMs - this.#newcomerCreditMs
       : Math.max(usedMs, this.#clockMs - CREDIT_MS);
   }
 }

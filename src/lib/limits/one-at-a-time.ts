@@ -1,15 +1,16 @@
 /** Keeps a client from filling a shared queue, such as Raft's log, with work that is cheap to add and slow to do. */
-import type { Lane } from "./scheduler.ts";
+import { NETWORK_FACTOR } from "./client.ts";
+import { CHARGE_MS_MAX, type Lane } from "./scheduler.ts";
 
 /** Quicker work costs about as much as an ordinary request. */
 const SLOW_MS = 0.1;
 /** The next work starts after this time even so, because a lost proposal ends only with its timeout. */
 const WAIT_MS_MAX = 1000;
-/** Work that takes longer has mostly waited, for other members or for another thread. */
-const CHARGE_MS_MAX = 100;
 
 /** Resolves when a client's next slow work may start. */
 const latest = new WeakMap<object, Promise<void>>();
+/** The same for the latest works of each network, oldest first. A network may run `NETWORK_FACTOR` of them at once. */
+const latestInNetwork = new WeakMap<object, Promise<void>[]>();
 
 /**
  * Starts slow work after the client's earlier slow work has ended, and charges it in advance. Quick work starts at once.
@@ -49,6 +50,10 @@ async function afterEarlierWork<T>(
   const { promise, resolve } = Promise.withResolvers<void>();
   latest.set(lane.client, promise);
   await earlier;
+  const neighbours = latestInNetwork.get(lane.client.network) ?? [];
+  latestInNetwork.set(lane.client.network, neighbours);
+  neighbours.push(promise);
+  if (neighbours.length > NETWORK_FACTOR) await neighbours.shift();
   await lane.nextTurn();
   lane.charge(ms);
   const timer = setTimeout(resolve, WAIT_MS_MAX).unref();

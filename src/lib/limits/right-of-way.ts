@@ -4,7 +4,7 @@
  */
 import { TokenBucket } from "./token-bucket.ts";
 
-/** A client is heavy while its own work takes more than this. */
+/** An address is heavy while its own work takes more than this. */
 const LIGHT = { burstMs: 30, msPerSecond: 100 };
 /** A light client counts as active for this long after its work has begun. */
 const ACTIVE_MS = 40;
@@ -12,13 +12,57 @@ const ACTIVE_MS = 40;
 const REST_FACTOR = 2;
 const REST_MS_MAX = 500;
 
-/** One client's recent use of time. */
-export class Usage {
-  readonly allowance: TokenBucket;
-  isHeavy = false;
+/** Time that may be used without becoming heavy. */
+class Allowance {
+  isSpent = false;
+  readonly #burstMs: number;
+  readonly #bucket: TokenBucket;
+
+  /** @param addresses The size, as a multiple of one address's allowance. */
+  constructor(addresses: number, now: number) {
+    this.#burstMs = addresses * LIGHT.burstMs;
+    this.#bucket = new TokenBucket(this.#burstMs, addresses * LIGHT.msPerSecond, now);
+  }
+
+  /** A spent allowance stays so until it is full again. */
+  refresh(now: number): void {
+    this.isSpent &&= this.#bucket.tokensAt(now) < this.#burstMs;
+  }
+
+  spend(now: number, ms: number): void {
+    // The debt is limited, so that a client soon counts as light again.
+    const cost = Math.min(ms, this.#bucket.tokensAt(now) + this.#burstMs);
+    if (!this.#bucket.take(now, cost)) this.isSpent = true;
+  }
+}
+
+/**
+ * The recent use of time by a network's light addresses. If they use too much together, all of them are heavy. Addresses
+ * that are heavy by themselves do not count, so that one of them does not take the right of way from its neighbours.
+ */
+export class NetworkUsage {
+  readonly allowance: Allowance;
+  /** Until this time, the network's heavy addresses give way to one of its light addresses. */
+  activeUntil = 0;
 
   constructor(now: number) {
-    this.allowance = new TokenBucket(LIGHT.burstMs, LIGHT.msPerSecond, now);
+    // One address spends its own allowance before it is heavy, and that must leave enough for the others.
+    this.allowance = new Allowance(2, now);
+  }
+}
+
+/** One address's recent use of time. */
+export class Usage {
+  readonly allowance: Allowance;
+  readonly network: NetworkUsage;
+
+  constructor(now: number, network = new NetworkUsage(now)) {
+    this.allowance = new Allowance(1, now);
+    this.network = network;
+  }
+
+  get isHeavy(): boolean {
+    return this.allowance.isSpent || this.network.allowance.isSpent;
   }
 }
 
@@ -30,19 +74,24 @@ export class RightOfWay {
 
   /** Records that a client's work begins. */
   began(client: Usage, now: number): void {
-    client.isHeavy &&= client.allowance.tokensAt(now) < LIGHT.burstMs;
-    if (client.isHeavy) return;
+    const { allowance, network } = client;
+    allowance.refresh(now);
+    network.allowance.refresh(now);
+    if (allowance.isSpent) return;
+    if (network.allowance.isSpent) {
+      network.activeUntil = now + ACTIVE_MS;
+      return;
+    }
     this.#light = client;
     this.#activeUntil = now + ACTIVE_MS;
   }
 
   /** Records a client's own work. */
   used(client: Usage, now: number, ms: number): void {
-    const { allowance } = client;
     // Counting the rest keeps a client from becoming light just because it is held back.
     const cost = this.yields(client, now) ? ms * (1 + REST_FACTOR) : ms;
-    // The debt is limited, so that a client soon counts as light again.
-    if (!allowance.take(now, Math.min(cost, allowance.tokensAt(now) + LIGHT.burstMs))) client.isHeavy = true;
+    if (!client.allowance.isSpent) client.network.allowance.spend(now, cost);
+    client.allowance.spend(now, cost);
     this.caused(client, now, ms);
   }
 
@@ -54,11 +103,17 @@ export class RightOfWay {
 
   /** Whether the client is heavy while another, light one is active. */
   yields(client: Usage, now: number): boolean {
-    return client.isHeavy && client !== this.#light && now < this.#activeUntil;
+    return now < this.#getYieldEnd(client);
   }
 
   /** How long the client must wait before it asks again, or 0 if it may work. */
   restMs(client: Usage, now: number): number {
-    return this.yields(client, now) ? Math.max(0, Math.min(this.#restsUntil, this.#activeUntil) - now) : 0;
+    return Math.max(0, Math.min(this.#restsUntil, this.#getYieldEnd(client)) - now);
+  }
+
+  #getYieldEnd(client: Usage): number {
+    const forAnybody = client.isHeavy && client !== this.#light ? this.#activeUntil : 0;
+    const forNeighbour = client.allowance.isSpent ? client.network.activeUntil : 0;
+    return Math.max(forAnybody, forNeighbour);
   }
 }

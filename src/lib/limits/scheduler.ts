@@ -4,9 +4,11 @@
  */
 import { performance as hooks } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import { FairQueue, FairUser } from "./fair-queue.ts";
-import { clientKey } from "./per-client-limit.ts";
-import { RightOfWay, Usage } from "./right-of-way.ts";
+import { type Client, identifyClient } from "./client.ts";
+import { FairUser } from "./fair-queue.ts";
+import { Overhead } from "./overhead.ts";
+import { RightOfWay } from "./right-of-way.ts";
+import { type AddressState, TurnOrder } from "./turn-order.ts";
 
 /** The time for all lanes in one turn of the event loop. */
 const TURN_MS = 5;
@@ -14,64 +16,221 @@ const TURN_MS = 5;
 const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */
 const ACCEPT_TURNS_MAX = 32;
-/** A longer measurement probably includes a pause of the whole process, which is not the client's fault. */
-const CHARGE_MS_MAX = 100;
-/** How often the busy time outside all lanes is divided between the clients that have run. */
-const APPORTION_MS = 5;
-/** A client's part is at most this multiple of its measured time, because the rest probably has another cause. */
-const APPORTION_FACTOR_MAX = 5;
-/** Work causes other work for a while, so its weight fades by this factor each time, down to the minimum. */
-const FADING = { factor: 0.8, msMin: 0.01 };
-/** Clients without waiting work are forgotten when there are more than this. */
-const CLIENTS_MAX = 10_000;
+/** A longer measurement probably includes a pause of the process or a wait, which is not the client's fault. */
+export const CHARGE_MS_MAX = 100;
 /** A request is refused only if all three are exceeded, so neither brief bursts nor modest connections are. */
 const BACKLOG_MAX = { clientMs: 2000, clientPieces: 1000, lanePieces: 8 };
 
 type Work = () => void;
+type Address = AddressState<Lane>;
 
-class Client extends FairUser {
-  readonly lanes = new FairQueue<Lane>();
-  readonly usage = new Usage(clock());
-  /** The waiting pieces of work in all lanes, and a moving average of a piece's time. */
-  pieces = 0;
-  pieceMs = 0;
-  sharedLane: Lane | undefined;
+/**
+ * Runs the lanes' work and measures it. Work starts at once if nothing waits (`takeTurn`), and otherwise in a later turn
+ * of the event loop (`#beginTurn`). Either way it runs between `#start` and `#stop`, and its lane pays for that time.
+ */
+class Scheduler {
+  readonly stats = { waiting: 0, refused: 0, usedMs: 0 };
+  readonly #order = new TurnOrder<Lane>(() => this.#now());
+  readonly #rightOfWay = new RightOfWay();
+  readonly #overhead = new Overhead<Address>();
+  #overheadChargedAt = 0;
+  #lastReading = 0;
+  #elapsedMs = 0;
+  /** The lane that pays for the time since `#startedAt`. */
+  #running: Lane | undefined;
+  #startedAt = 0;
+  #turn: "none" | "scheduled" | "serving" = "none";
+  #turnMs = TURN_MS;
+  #turnUsedMs = 0;
+  #hasAccepted = false;
+  /** The number of turns in a row that heavy clients have skipped. */
+  #acceptTurns = 0;
+  #restTimer: NodeJS.Timeout | undefined;
+
+  find(client: Client): Address {
+    return this.#order.find(client);
+  }
+
+  takeTurn(lane: Lane): boolean {
+    const now = this.#now();
+    if (this.#running === lane) return this.hasTime(now);
+    // After a gap, the event loop has had time for other things.
+    const isIdle = this.#running === undefined && this.#turn === "none";
+    if (isIdle && now - this.#startedAt > this.#turnMs) this.#turnUsedMs = 0;
+    if (this.#order.waitingNetworks > 0 || !this.#mayStart(lane.client, now)) return false;
+    this.#start(lane, now);
+    return true;
+  }
+
+  /** Whether some of this turn's budget is left. */
+  hasTime(now = this.#now()): boolean {
+    const runningMs = this.#running === undefined ? 0 : now - this.#startedAt;
+    return this.#turnUsedMs + runningMs < this.#turnMs;
+  }
+
+  /** Records that the lane has one more piece of waiting work. */
+  enqueue(lane: Lane): void {
+    const { client } = lane;
+    this.stats.waiting++;
+    client.pieces++;
+    this.#order.add(client, lane);
+    this.#scheduleTurn();
+  }
+
+  charge(lane: Lane, ms: number): void {
+    this.#book(lane, this.#now(), ms);
+    this.#overhead.deduct(ms);
+    if (this.#running === lane) this.#turnUsedMs += ms;
+  }
+
+  noteConnection(): void {
+    this.#hasAccepted = true;
+    this.#scheduleTurn();
+  }
+
+  #scheduleTurn(): void {
+    if (this.#turn !== "none") return;
+    this.#turn = "scheduled";
+    setImmediate(() => this.#beginTurn());
+  }
+
+  #beginTurn(): void {
+    clearTimeout(this.#restTimer);
+    const skipsHeavy = this.#hasAccepted && this.#acceptTurns < ACCEPT_TURNS_MAX;
+    this.#acceptTurns = skipsHeavy ? this.#acceptTurns + 1 : 0;
+    this.#hasAccepted = false;
+    this.#turnUsedMs = 0;
+    this.#turn = "serving";
+    this.#serveNext(this.#now());
+  }
+
+  /** Starts the next piece of work, or ends the turn. */
+  #serveNext(now: number): void {
+    const client = this.#order.next;
+    const lane = client?.lanes.next;
+    if (client === undefined || lane === undefined || !this.#mayStart(client, now)) {
+      this.#endTurn(client, now);
+      return;
+    }
+    this.#start(lane, now);
+    const work = lane.take();
+    this.stats.waiting--;
+    client.pieces--;
+    if (lane.pieces === 0) this.#order.remove(client, lane);
+    work?.();
+  }
+
+  #endTurn(next: Address | undefined, now: number): void {
+    this.#turn = "none";
+    if (next === undefined) this.#turnUsedMs = 0;
+    const restMs = next === undefined ? 0 : this.#rightOfWay.restMs(next.usage, now);
+    if (restMs > 0) this.#restTimer = setTimeout(() => this.#endRest(now + restMs), restMs);
+    else if (next !== undefined || this.#acceptTurns > 0) this.#scheduleTurn();
+  }
+
+  #endRest(until: number): void {
+    // A timer may fire early.
+    this.#elapsedMs = Math.max(this.#now(), until);
+    this.#scheduleTurn();
+  }
+
+  #mayStart(client: Address, now: number): boolean {
+    return !this.#skipsTurn(client) && this.hasTime(now) && this.#rightOfWay.restMs(client.usage, now) === 0;
+  }
+
+  /** Whether the client gives way to new connections. It does not if a light client might be waiting behind it. */
+  #skipsTurn({ usage, network }: Address): boolean {
+    if (this.#acceptTurns === 0 || !usage.isHeavy || this.#order.waitingNetworks > 1) return false;
+    return network.addresses.size <= 1 || network.usage.allowance.isSpent;
+  }
+
+  #start(lane: Lane, now: number): void {
+    // A handler's promises schedule stream events, such as the end of a body, and those resolve further promises.
+    // Waiting twice lets the lane pay for both, which the next lane would otherwise do.
+    if (this.#running === undefined) afterPromises(() => afterPromises(() => this.#finish()));
+    else this.#stop(this.#running, now);
+    this.#running = lane;
+    this.#startedAt = now;
+    const { usage } = lane.client;
+    if (lane !== ownLane) this.#rightOfWay.began(usage, now);
+    this.#turnMs = this.#rightOfWay.yields(usage, now) ? SHORT_TURN_MS : TURN_MS;
+  }
+
+  #finish(): void {
+    const now = this.#now();
+    if (this.#running !== undefined) this.#stop(this.#running, now);
+    if (this.#turn === "serving") this.#serveNext(now);
+  }
+
+  #stop(lane: Lane, now: number): void {
+    const ms = Math.min(now - this.#startedAt, CHARGE_MS_MAX);
+    this.#running = undefined;
+    this.#startedAt = now;
+    this.#turnUsedMs += ms;
+    const { client } = lane;
+    client.pieceMs += (ms - client.pieceMs) / 16;
+    this.#book(lane, now, ms);
+    this.#overhead.record(client, ms);
+    if (now - this.#overheadChargedAt >= TURN_MS) this.#chargeOverhead(now);
+  }
+
+  #book(lane: Lane, now: number, ms: number): void {
+    const { client } = lane;
+    // All other lanes would get as much time first, so a garbage collection would stall one of 100 connections for a second.
+    client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
+    this.#order.charge(client, ms);
+    this.#rightOfWay.used(client.usage, now, ms);
+    this.stats.usedMs += ms;
+  }
+
+  #chargeOverhead(now: number): void {
+    this.#overheadChargedAt = now;
+    // While heavy clients rest, a light one would otherwise pay for their writes.
+    const paysFirst = ({ usage }: Address): boolean => this.#rightOfWay.yields(usage, now);
+    for (const [client, partMs] of this.#overhead.divide(hooks.eventLoopUtilization().active, paysFirst)) {
+      const ms = Math.min(partMs, CHARGE_MS_MAX);
+      this.#order.charge(client, ms);
+      this.#rightOfWay.caused(client.usage, now, ms);
+      this.stats.usedMs += ms;
+    }
+  }
+
+  /** Never runs backwards, because the scheduler outlives any fake clock of code that shares the thread. */
+  #now(): number {
+    const reading = performance.now();
+    this.#elapsedMs += Math.abs(reading - this.#lastReading);
+    this.#lastReading = reading;
+    return this.#elapsedMs;
+  }
 }
 
-/** Totals for `/metrics`. */
-export const schedulerStats = { waiting: 0, refused: 0, usedMs: 0 };
+/** Calls `then` when no promise continuation is left to run. Node runs a tick that a promise queues only after all of them. */
+function afterPromises(then: Work): void {
+  void Promise.resolve().then(() => process.nextTick(then));
+}
 
-const time = { reading: 0, elapsedMs: 0 };
-const clients = new Map<string, Client>();
-const waiting = new FairQueue<Client>();
-const rightOfWay = new RightOfWay();
-/** The lane that pays for the time since `startedAt`. */
-let running: Lane | undefined;
-let startedAt = 0;
-let turnMs = TURN_MS;
-let turnUsedMs = 0;
-let isTurnScheduled = false;
-let isServing = false;
-let hasAccepted = false;
-/** The number of turns in a row that heavy clients have skipped. */
-let acceptTurns = 0;
-let restTimer: NodeJS.Timeout | undefined;
-/** The recently measured time of each client. */
-const recent = new Map<Client, number>();
-let apportioned = { at: 0, busyMs: 0, usedMs: 0 };
+/** A thread has one event loop, and therefore one scheduler. */
+const scheduler = new Scheduler();
+
+/** Totals for `/metrics`. */
+export const schedulerStats: Readonly<Record<"waiting" | "refused" | "usedMs", number>> = scheduler.stats;
 
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
 export class Lane extends FairUser {
-  readonly #key: string;
+  readonly #client: Client;
   /** New work and the further slices of long work take turns, so that neither waits for the end of the other. */
   readonly #fresh: Work[] = [];
   readonly #slices: Work[] = [];
   #isSliceNext = false;
 
-  /** @param address The client's IP address, or a name for work that has none. */
-  constructor(address: string) {
+  /**
+   * @param ip The client's IP address, or a name for work that has none.
+   * @param isPeer Keeps the lane's time apart from that of API clients in the same network.
+   */
+  constructor(ip: string, isPeer = false) {
     super();
-    this.#key = clientKey(address);
+    const client = identifyClient(ip);
+    this.#client = isPeer ? { network: `peer ${client.network}`, address: `peer ${client.address}` } : client;
   }
 
   /** Runs `work` now if it is this lane's turn, and otherwise later. Either way, the lane's work starts in order. */
@@ -92,13 +251,7 @@ export class Lane extends FairUser {
 
   /** Starts or continues this lane's turn, for loops over input. After false, the caller continues with `later`. */
   takeTurn(): boolean {
-    const now = clock();
-    if (running === this) return hasTime(now);
-    // After a gap, the event loop has had time for other things.
-    if (running === undefined && !isTurnScheduled && now - startedAt > turnMs) turnUsedMs = 0;
-    if (waiting.size > 0 || !mayStart(this.client, now)) return false;
-    start(this, now);
-    return true;
+    return scheduler.takeTurn(this);
   }
 
   /**
@@ -107,12 +260,12 @@ export class Lane extends FairUser {
    */
   inSlices<T>(steps: Generator<void, T>): T | Promise<T> {
     const hasStarted = this.takeTurn();
-    const first = hasStarted ? slice(steps) : undefined;
+    const first = hasStarted ? runSlice(steps) : undefined;
     if (first?.done === true) return first.value;
     return new Promise((resolve, reject) => {
       const resume = (): void => {
         try {
-          const step = slice(steps);
+          const step = runSlice(steps);
           if (step.done === true) resolve(step.value);
           else this.#enqueue(this.#slices, resume);
         } catch (error) {
@@ -125,8 +278,7 @@ export class Lane extends FairUser {
 
   /** Books time that was spent for this lane's client outside the lane. */
   charge(ms: number): void {
-    book(this, clock(), ms);
-    if (running === this) turnUsedMs += ms;
+    scheduler.charge(this, ms);
   }
 
   /** Counts a refusal if a new request would wait too long. @returns The seconds until a retry, or 0 to serve it. */
@@ -134,7 +286,7 @@ export class Lane extends FairUser {
     if (this.pieces <= BACKLOG_MAX.lanePieces) return 0;
     const { pieces, pieceMs } = this.client;
     if (pieces <= BACKLOG_MAX.clientPieces || pieces * pieceMs <= BACKLOG_MAX.clientMs) return 0;
-    schedulerStats.refused++;
+    scheduler.stats.refused++;
     return Math.ceil((pieces * pieceMs) / 1000);
   }
 
@@ -143,31 +295,28 @@ export class Lane extends FairUser {
     return this.#fresh.length + this.#slices.length;
   }
 
-  /** The same object for all lanes of a client. */
-  get client(): Client {
-    return clientOf(this.#key);
+  /** The same object for all lanes of an address. Its `network` is the same object for all addresses of a network. */
+  get client(): Address {
+    return scheduler.find(this.#client);
   }
 
   /** Removes the next work from the queue. Only for the scheduler. */
   take(): Work | undefined {
     const isSlice = this.#fresh.length === 0 || (this.#isSliceNext && this.#slices.length > 0);
     this.#isSliceNext = !isSlice;
-    const work = (isSlice ? this.#slices : this.#fresh).shift();
-    const { client } = this;
-    schedulerStats.waiting--;
-    if (--client.pieces === 0) waiting.remove(client);
-    if (this.pieces === 0) client.lanes.remove(this);
-    return work;
+    return (isSlice ? this.#slices : this.#fresh).shift();
   }
 
   #enqueue(queue: Work[], work: Work): void {
-    const { client } = this;
     queue.push(work);
-    schedulerStats.waiting++;
-    client.pieces++;
-    client.lanes.add(this);
-    waiting.add(client);
-    scheduleTurn();
+    scheduler.enqueue(this);
+  }
+}
+
+function runSlice<T>(steps: Generator<void, T>): IteratorResult<void, T> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true || !scheduler.hasTime()) return step;
   }
 }
 
@@ -195,28 +344,10 @@ export function assignLane(owner: object, lane: Lane): void {
 }
 
 /** Returns the one lane of a client whose connections are not visible, because it is behind a proxy. */
-export function laneOfAddress(address: string): Lane {
-  const client = clientOf(clientKey(address));
-  client.sharedLane ??= new Lane(address);
+export function laneOfAddress(ip: string): Lane {
+  const client = scheduler.find(identifyClient(ip));
+  client.sharedLane ??= new Lane(ip);
   return client.sharedLane;
-}
-
-/** Never runs backwards, because the state here outlives any fake clock of code that shares the thread. */
-function clock(): number {
-  const reading = performance.now();
-  time.elapsedMs += Math.abs(reading - time.reading);
-  time.reading = reading;
-  return time.elapsedMs;
-}
-
-function clientOf(key: string): Client {
-  let client = clients.get(key);
-  if (client !== undefined) return client;
-  if (clients.size >= CLIENTS_MAX + 2 * waiting.size)
-    for (const [other, { pieces }] of clients) if (pieces === 0) clients.delete(other);
-  client = new Client();
-  clients.set(key, client);
-  return client;
 }
 
 /**
@@ -224,134 +355,5 @@ function clientOf(key: string): Client {
  * would wait for as many long turns. A heavy client therefore skips turns until the burst has been accepted.
  */
 export function connectionAccepted(): void {
-  hasAccepted = true;
-  scheduleTurn();
-}
-
-function mayStart({ usage }: Client, now: number): boolean {
-  // Skipping the first of several waiting clients would also delay the others.
-  const isSkipped = acceptTurns > 0 && usage.isHeavy && waiting.size <= 1;
-  return !isSkipped && hasTime(now) && rightOfWay.restMs(usage, now) === 0;
-}
-
-function hasTime(now: number): boolean {
-  return turnUsedMs + (running === undefined ? 0 : now - startedAt) < turnMs;
-}
-
-function slice<T>(steps: Generator<void, T>): IteratorResult<void, T> {
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true || !hasTime(clock())) return step;
-  }
-}
-
-function start(lane: Lane, now: number): void {
-  if (running === undefined) afterContinuations();
-  else stop(running, now);
-  running = lane;
-  startedAt = now;
-  const { usage } = lane.client;
-  if (lane !== ownLane) rightOfWay.began(usage, now);
-  turnMs = rightOfWay.yields(usage, now) ? SHORT_TURN_MS : TURN_MS;
-}
-
-function stop(lane: Lane, now: number): void {
-  const ms = Math.min(now - startedAt, CHARGE_MS_MAX);
-  running = undefined;
-  startedAt = now;
-  turnUsedMs += ms;
-  const { client } = lane;
-  client.pieceMs += (ms - client.pieceMs) / 16;
-  book(lane, now, ms);
-  recent.set(client, (recent.get(client) ?? 0) + ms);
-  if (now - apportioned.at >= APPORTION_MS) apportion(now);
-}
-
-function book(lane: Lane, now: number, ms: number): void {
-  const { client } = lane;
-  // All other lanes would get as much time first, so a garbage collection would stall one of 100 connections for a second.
-  client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
-  waiting.charge(client, ms);
-  rightOfWay.used(client.usage, now, ms);
-  schedulerStats.usedMs += ms;
-}
-
-/** Charges for the time that no lane has measured, such as Node's parsers, Raft and garbage collection. */
-function apportion(now: number): void {
-  const busyMs = hooks.eventLoopUtilization().active;
-  const otherMs = busyMs - apportioned.busyMs - (schedulerStats.usedMs - apportioned.usedMs);
-  // While heavy clients rest, a light one would otherwise pay for their writes.
-  const heavy = [...recent].filter(([{ usage }]) => rightOfWay.yields(usage, now));
-  const payers = heavy.length > 0 ? heavy : [...recent];
-  const factor = Math.min(otherMs / payers.reduce((sum, [, ms]) => sum + ms, 0), APPORTION_FACTOR_MAX);
-  for (const [client, measuredMs] of factor > 0 ? payers : []) {
-    const ms = Math.min(measuredMs * factor, CHARGE_MS_MAX);
-    waiting.charge(client, ms);
-    rightOfWay.caused(client.usage, now, ms);
-    schedulerStats.usedMs += ms;
-  }
-  for (const [client, ms] of recent)
-    if (ms > FADING.msMin) recent.set(client, ms * FADING.factor);
-    else recent.delete(client);
-  apportioned = { at: now, busyMs, usedMs: schedulerStats.usedMs };
-}
-
-const RESOLVED = Promise.resolve();
-const viaTick =
-  (then: Work): Work =>
-  () =>
-    process.nextTick(then);
-const viaMicrotask =
-  (then: Work): Work =>
-  () =>
-    void RESOLVED.then(then);
-
-/**
- * A tick that a microtask queues runs after all microtasks. Two such rounds let the running lane pay for the
- * continuations of its promises, and for the writes that these schedule.
- */
-const afterContinuations = viaMicrotask(viaTick(viaMicrotask(viaTick(finish))));
-
-function finish(): void {
-  const now = clock();
-  if (running !== undefined) stop(running, now);
-  if (isServing) serve(now);
-}
-
-function scheduleTurn(): void {
-  if (isTurnScheduled) return;
-  isTurnScheduled = true;
-  setImmediate(turn);
-}
-
-/** A timer may fire early. */
-function endRest(until: number): void {
-  time.elapsedMs = Math.max(clock(), until);
-  scheduleTurn();
-}
-
-function turn(): void {
-  clearTimeout(restTimer);
-  acceptTurns = hasAccepted && acceptTurns < ACCEPT_TURNS_MAX ? acceptTurns + 1 : 0;
-  hasAccepted = false;
-  turnUsedMs = 0;
-  isServing = true;
-  serve(clock());
-}
-
-/** Starts the next piece of work, or ends the turn. */
-function serve(now: number): void {
-  const client = waiting.next;
-  const lane = client?.lanes.next;
-  if (client !== undefined && lane !== undefined && mayStart(client, now)) {
-    start(lane, now);
-    lane.take()?.();
-    return;
-  }
-  isServing = false;
-  isTurnScheduled = false;
-  const restMs = client === undefined ? 0 : rightOfWay.restMs(client.usage, now);
-  if (lane === undefined) turnUsedMs = 0;
-  if (restMs > 0) restTimer = setTimeout(endRest, restMs, now + restMs);
-  else if (lane !== undefined || acceptTurns > 0) scheduleTurn();
+  scheduler.noteConnection();
 }

@@ -8,7 +8,6 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
-import { clientKey } from "#lib/limits/per-client-limit.ts";
 import { assignLane, connectionAccepted, Lane, laneOf } from "#lib/limits/scheduler.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
@@ -58,7 +57,7 @@ export interface ListenerOptions extends ListenOptions {
   /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
   readonly forwardedFor?: ForwardedFor;
-  /** Keeps the time of these connections apart from that of clients at the same address. */
+  /** Keeps the time of these connections apart from that of clients in the same network. */
   readonly isForPeers?: boolean;
   readonly limits: ListenerLimits;
   /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
@@ -184,8 +183,7 @@ export class Listener {
       socket.destroy();
       return;
     }
-    const address = socket.remoteAddress ?? "";
-    assignLane(socket, new Lane(this.#options.isForPeers === true ? `peer ${clientKey(address)}` : address));
+    assignLane(socket, new Lane(socket.remoteAddress ?? "", this.#options.isForPeers));
     this.#sockets.add(socket);
     this.#undetected.add(socket);
     socket.once("close", () => {

@@ -47,3 +47,14 @@ test("rare work is charged after its end, and is skipped if its caller has left"
   expect(skipped).not.toHaveBeenCalled();
   expect(Math.max(...charge.mock.calls.flat())).toBeGreaterThan(0);
 });
+
+test("a network has ten slow writes at a time, however many addresses it uses", async () => {
+  const end = Promise.withResolvers<void>();
+  const start = vi.fn<() => Promise<void>>(() => end.promise);
+  const all = Array.from({ length: 12 }, (_, n) => oneAtATime(new Lane(`198.51.100.${n}`), 0.1, start));
+  await expect.poll(() => start.mock.calls.length, { interval: 1 }).toBe(10);
+  await oneAtATime(new Lane("203.0.113.1"), 0.1, () => Promise.resolve());
+  expect(start).toHaveBeenCalledTimes(10);
+  end.resolve();
+  await Promise.all(all);
+});

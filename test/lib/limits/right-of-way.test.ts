@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RightOfWay, Usage } from "#lib/limits/right-of-way.ts";
+import { NetworkUsage, RightOfWay, Usage } from "#lib/limits/right-of-way.ts";
 
 /** Returns the share of ten seconds that a client gets which always has work, beside one with a request at each interval. */
 function heavyShare(intervalMs: number): number {
@@ -28,4 +28,38 @@ test("a heavy client keeps over 95 % of the time beside one health check a secon
 
 test("a heavy client never rests while it is alone", () => {
   expect(heavyShare(Number.NaN)).toBe(1);
+});
+
+/** Lets the clients that `pick` returns work without a pause for two seconds. */
+function keepBusy(rightOfWay: RightOfWay, pick: (now: number) => Usage): void {
+  for (let now = 0; now < 2000; now++) {
+    const client = pick(now);
+    rightOfWay.began(client, now);
+    rightOfWay.used(client, now + 1, 1);
+  }
+}
+
+test("a network that uses a new address for each request is heavy, and gives way to other networks", () => {
+  const rightOfWay = new RightOfWay();
+  const network = new NetworkUsage(0);
+  keepBusy(rightOfWay, (now) => new Usage(now, network));
+  rightOfWay.began(new Usage(2000), 2000);
+  expect(rightOfWay.yields(new Usage(2000, network), 2000)).toBe(true);
+});
+
+test("an address in a heavy network has the right of way only over its heavy neighbours", () => {
+  const rightOfWay = new RightOfWay();
+  const network = new NetworkUsage(0);
+  const neighbour = new Usage(0, network);
+  const stranger = new Usage(0);
+  keepBusy(rightOfWay, (now) => [neighbour, stranger][now % 3] ?? new Usage(now, network));
+  rightOfWay.began(new Usage(2000, network), 2000);
+  expect([rightOfWay.yields(neighbour, 2000), rightOfWay.yields(stranger, 2000)]).toEqual([true, false]);
+});
+
+test("one heavy address does not make its neighbours heavy", () => {
+  const network = new NetworkUsage(0);
+  const heavy = new Usage(0, network);
+  keepBusy(new RightOfWay(), () => heavy);
+  expect([heavy.isHeavy, new Usage(2000, network).isHeavy]).toEqual([true, false]);
 });

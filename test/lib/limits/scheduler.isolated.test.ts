@@ -8,7 +8,7 @@ import { inLane } from "#wire/server/in-lane.ts";
 
 let now = 0;
 let addresses = 0;
-const newAddress = (): string => `192.0.2.${++addresses}`;
+const newAddress = (): string => `10.0.${++addresses}.1`;
 
 async function idle(): Promise<void> {
   do {
@@ -51,6 +51,36 @@ test("a client with 50 connections delays another client by one request", async 
   new Lane(newAddress()).run(() => log.push("small"));
   await idle();
   expect(log.indexOf("small")).toBe(1);
+});
+
+test.for([
+  { network: "an IPv6 /48", toAddress: (n: number) => `2001:db8:1:${n.toString(16)}::1`, count: 1000 },
+  { network: "an IPv4 /24", toAddress: (n: number) => `198.51.100.${n}`, count: 250 },
+])("the busy addresses of $network delay a new client by one request", async ({ toAddress, count }) => {
+  const log: string[] = [];
+  for (let n = 0; n < count; n++)
+    new Lane(toAddress(n)).later(() => {
+      now += 1;
+      log.push("greedy");
+    });
+  new Lane(newAddress()).later(() => log.push("small"));
+  await idle();
+  expect(log.indexOf("small")).toBeLessThanOrEqual(1);
+});
+
+test.for([
+  { name: "a neighbour", lane: () => new Lane("203.0.113.2"), greedy: () => "203.0.113.1" },
+  { name: "a peer", lane: () => new Lane("192.0.2.1", true), greedy: (n: number) => `192.0.2.${n}` },
+])("$name does not wait for the backlog of clients in its network", async ({ lane, greedy }) => {
+  const log: string[] = [];
+  for (let n = 0; n < 50; n++)
+    new Lane(greedy(n)).later(() => {
+      now += 8;
+      log.push("greedy");
+    });
+  lane().later(() => log.push("small"));
+  await idle();
+  expect(log.indexOf("small")).toBeLessThanOrEqual(1);
 });
 
 test("a modest connection goes before greedy ones at the same address", async () => {
@@ -124,6 +154,15 @@ test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
   for (let n = 0; n < 5; n++) await Promise.resolve();
+  now += 7;
+  await nextTurn();
+  expect(schedulerStats.usedMs - before).toBeCloseTo(7);
+});
+
+test("a lane pays for work that follows a stream's event", async () => {
+  const before = schedulerStats.usedMs;
+  await new Lane(newAddress()).nextTurn();
+  await new Promise((resolve) => process.nextTick(resolve));
   now += 7;
   await nextTurn();
   expect(schedulerStats.usedMs - before).toBeCloseTo(7);

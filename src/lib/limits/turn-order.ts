@@ -1,0 +1,102 @@
+/**
+ * Decides whose turn is next: the waiting network that has used the least time, then its address that has used the
+ * least, and then that address's lane. More addresses or connections therefore buy no more time. Pure.
+ */
+import type { Client } from "./client.ts";
+import { FairQueue, FairUser } from "./fair-queue.ts";
+import { NetworkUsage, Usage } from "./right-of-way.ts";
+
+/** Addresses without waiting work are forgotten when there are more than this, and likewise networks. */
+const REMEMBERED_MAX = 10_000;
+
+export class NetworkState<Lane extends FairUser> extends FairUser {
+  /** The addresses that have waiting work. */
+  readonly addresses = new FairQueue<AddressState<Lane>>();
+  readonly usage: NetworkUsage;
+
+  constructor(now: number) {
+    super();
+    this.usage = new NetworkUsage(now);
+  }
+}
+
+export class AddressState<Lane extends FairUser> extends FairUser {
+  readonly network: NetworkState<Lane>;
+  /** The lanes that have waiting work. */
+  readonly lanes = new FairQueue<Lane>();
+  readonly usage: Usage;
+  /** The waiting pieces of work in all lanes. */
+  pieces = 0;
+  /** A moving average of a piece's time. */
+  pieceMs = 0;
+  /** The lane of requests that come through a proxy. */
+  sharedLane: Lane | undefined;
+
+  constructor(network: NetworkState<Lane>, now: number) {
+    super();
+    this.network = network;
+    this.usage = new Usage(now, network.usage);
+  }
+}
+
+export class TurnOrder<Lane extends FairUser> {
+  /** A booting member usually comes from a new network, and an attacker cannot make up networks. */
+  readonly #waiting = new FairQueue<NetworkState<Lane>>({ trustsNewcomers: true });
+  readonly #networks = new Map<string, NetworkState<Lane>>();
+  readonly #addresses = new Map<string, AddressState<Lane>>();
+  readonly #clock: () => number;
+  #forgetAtSize = REMEMBERED_MAX;
+
+  constructor(clock: () => number) {
+    this.#clock = clock;
+  }
+
+  /** The address whose turn is next. */
+  get next(): AddressState<Lane> | undefined {
+    return this.#waiting.next?.addresses.next;
+  }
+
+  get waitingNetworks(): number {
+    return this.#waiting.size;
+  }
+
+  /** Returns the state of a client's address, which is new if the address has been forgotten. */
+  find(client: Client): AddressState<Lane> {
+    const known = this.#addresses.get(client.address);
+    if (known !== undefined) return known;
+    if (this.#addresses.size >= this.#forgetAtSize) this.#forgetIdle();
+    const network = this.#networks.get(client.network) ?? new NetworkState<Lane>(this.#clock());
+    const address = new AddressState(network, this.#clock());
+    this.#networks.set(client.network, network);
+    this.#addresses.set(client.address, address);
+    return address;
+  }
+
+  /** Does nothing if the lane is already waiting. */
+  add(address: AddressState<Lane>, lane: Lane): void {
+    address.lanes.add(lane);
+    address.network.addresses.add(address);
+    this.#waiting.add(address.network);
+  }
+
+  remove(address: AddressState<Lane>, lane: Lane): void {
+    const { network } = address;
+    address.lanes.remove(lane);
+    if (address.lanes.size === 0) network.addresses.remove(address);
+    if (network.addresses.size === 0) this.#waiting.remove(network);
+  }
+
+  /** Charges an address and its network. */
+  charge(address: AddressState<Lane>, ms: number): void {
+    address.network.addresses.charge(address, ms);
+    this.#waiting.charge(address.network, ms);
+  }
+
+  #forgetIdle(): void {
+    for (const [name, { lanes }] of this.#addresses) if (lanes.size === 0) this.#addresses.delete(name);
+    this.#forgetAtSize = REMEMBERED_MAX + 2 * this.#addresses.size;
+    // Networks have their own count, or a network could clear its record by using many addresses.
+    if (this.#networks.size < REMEMBERED_MAX) return;
+    for (const [name, { addresses }] of this.#networks) if (addresses.size === 0) this.#networks.delete(name);
+  }
+}
