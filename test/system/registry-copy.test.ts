@@ -45,7 +45,10 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
   let service = await serve("--new-key=keys", "--require-owner-key");
   const create = (secret: string) =>
     fetch(`${service.url}/new?size=1&label=blue`, {
-      headers: { Authorization: `Bearer ${key}`, "Idempotency-Key": secret.repeat(32) },
+      headers: {
+        Authorization: `Bearer ${key}`,
+        "Idempotency-Key": `${secret}5d1c9e07b3a84f62c07e91ab48d3f625`,
+      },
     });
   await service.curl("--fail", "-XDELETE", "-u", `:${key}`, await (await create("d")).text());
   const created = await create("k");

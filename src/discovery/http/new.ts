@@ -55,10 +55,14 @@ export function createToken(services: HttpServices): HttpHandler {
     const idempotency = key === undefined ? undefined : idempotencyOf(key, request, caller.keyName);
     const owner = access.mintOwnerKey(idempotency?.ownerKey);
     const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
-    const once = idempotency && (await discovery.createOnce({ ...wanted, ...idempotency.hashes }));
+    const once =
+      idempotency &&
+      (await discovery.createOnce({ ...wanted, ...idempotency.hashes }, idempotency.isGuessable));
     const cluster = once?.cluster ?? (await discovery.create(wanted));
     // The token decides, because `--require-owner-key` may have changed since the first request.
-    const ownerKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
+    const ownKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
+    // A stranger who guesses the key of an old token must not be able to delete the token.
+    const ownerKey = idempotency?.isGuessable === true ? undefined : ownKey;
     const warnings = warningsOf(cluster);
     const headers =
       warnings.length === 0 && ownerKey === undefined && once === undefined

@@ -7,6 +7,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/idempotency-key.ts";
 import type { Cluster } from "./cluster.ts";
 import { isCluster, type TokenState } from "./cluster-rules.ts";
+import { isGuessable } from "./guessable-key.ts";
 import { refuse } from "./refusal.ts";
 import type { CreateRequest } from "./requests.ts";
 
@@ -14,6 +15,8 @@ export interface Idempotency {
   readonly hashes: Pick<Cluster, "idempotencyHash" | "parametersHash">;
   /** A repeated request must return the same owner key, which is never stored. */
   readonly ownerKey: string;
+  /** Such a key creates no token. It still finds one that an earlier version created, so that a script keeps its URL. */
+  readonly isGuessable: boolean;
 }
 
 /**
@@ -38,6 +41,7 @@ export function idempotencyOf(header: string, request: CreateRequest, keyName = 
       parametersHash: derive("parameters", 16, size, label, domain, clientPort, srvName, members),
     },
     ownerKey: derive("owner key", 48),
+    isGuessable: isGuessable(key),
   };
 }
 
@@ -62,5 +66,13 @@ export function refuseUsedKey(): never {
     "idempotency_key_used",
     "this Idempotency-Key already created a token with other parameters",
     { advice: "repeat those parameters, or use a new key for a new cluster" },
+  );
+}
+
+export function rejectGuessableKey(): never {
+  throw new RefusedError(
+    "bad_parameter",
+    "the Idempotency-Key is not random, and anybody who guesses it would get the token",
+    { advice: "create a key with `openssl rand -hex 16`" },
   );
 }

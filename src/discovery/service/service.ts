@@ -29,7 +29,7 @@ import {
   tombstoneOf,
 } from "../rules/cluster-rules.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
-import { repeatedCluster } from "../rules/idempotency.ts";
+import { rejectGuessableKey, repeatedCluster } from "../rules/idempotency.ts";
 import { refuse, TokenGoneError } from "../rules/refusal.ts";
 import { formatRefusal, refusedRegistration } from "../rules/refused-registrations.ts";
 import { removeMember } from "../rules/remove-member.ts";
@@ -161,10 +161,14 @@ export class Discovery extends LiveTokens {
    * Creates at most one token for the request's `idempotencyHash`, even if several front ends get the request at once.
    * @throws RefusedError like `create` and `repeatedCluster`.
    */
-  async createOnce(request: CreateRequest): Promise<{ cluster: Cluster; created: boolean }> {
+  async createOnce(
+    request: CreateRequest,
+    isKeyGuessable = false,
+  ): Promise<{ cluster: Cluster; created: boolean }> {
     const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
     try {
       let token = await this.registry.tokenOfIdempotencyHash(hash);
+      if (token === undefined && isKeyGuessable) rejectGuessableKey();
       try {
         if (token === undefined) return { cluster: await this.create(request), created: true };
       } catch (error) {

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { bearer } from "#client/http/token-service.ts";
+import { idempotencyOf } from "#discovery/rules/idempotency.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { type HarnessOptions, openHarness } from "./harness.ts";
 
@@ -97,4 +98,33 @@ test("a repeated request returns the owner key again, and neither key is stored 
   const kept = JSON.stringify([await discovery.list({ limit: 1 }), logged]);
   for (const secret of [KEY, ownerKey]) expect(kept).not.toContain(secret);
   expect((await app.request(url, { method: "DELETE", headers: bearer(ownerKey ?? "") })).status).toBe(200);
+});
+
+test.each([
+  "a".repeat(32),
+  "password".repeat(4),
+  "0123456789abcdef".repeat(2),
+  "abcdefghijklmnopqrstuvwxyz012345",
+  "00000000-0000-4000-8000-000000000001",
+  "11111111-2222-3333-4444-555555555555",
+  "my-production-etcd-cluster-eu-west1-2026",
+])("the guessable key %s gets 400", async (key) => {
+  const { create } = await open();
+  expect(await create("", key)).toMatchObject({
+    status: 400,
+    text: expect.stringContaining("is not random"),
+  });
+});
+
+test("a guessable key still returns the token that an earlier version created, but not its owner key", async () => {
+  const { create, discovery } = await open({ access: { requireOwnerKey: true } });
+  const key = "a".repeat(32);
+  const request = { size: 3, baseUrl: "http://localhost", ownerKeyHash: "0".repeat(64) };
+  const { cluster } = await discovery.createOnce({ ...request, ...idempotencyOf(key, request).hashes });
+  expect(await create("", key)).toEqual({
+    status: 200,
+    text: expect.stringContaining(cluster.token),
+    replayed: "true",
+    ownerKey: null,
+  });
 });

@@ -90,7 +90,7 @@ async function open(options: HarnessOptions = {}) {
 test("every described operation succeeds as described, and reads exactly its described parameters", async () => {
   const { send, paths, succeeded, read, clock } = await open();
   await send(200, "GET /new?size=2&member=a=http://10.0.0.9:2380&domain=a.example.com");
-  await send(200, "PUT /new", {}, { headers: { "Idempotency-Key": "k".repeat(32) } });
+  await send(200, "PUT /new", {}, { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } });
   const token = (await send(200, "POST /new", {}, { body: form({ size: "2", label: "a" }) })).slice(-32);
   const values = { token, path: "discovery/mine", member: "1a" };
   for (const status of [201, 200]) await send(status, "PUT /v2/keys/{path}/_config/size?value=2", values);
@@ -153,7 +153,10 @@ test("every described operation succeeds as described, and reads exactly its des
 test("refused requests get the described errors", async () => {
   const { send, clock } = await open();
   const unknown = { token: "0".repeat(32), path: "discovery/none", member: "1" };
-  const [stranger, once] = [{ headers: bearer("wrong") }, { headers: { "Idempotency-Key": "k".repeat(32) } }];
+  const [stranger, once] = [
+    { headers: bearer("wrong") },
+    { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } },
+  ];
   const token = (await send(200, "POST /new?domain=a.example.com", {}, once)).slice(-32);
   await send(400, "GET /new?size=x");
   await send(401, "GET /new", {}, stranger);

@@ -35,6 +35,7 @@ test("the hashes of an idempotency key never change, because stored tokens depen
   expect(idempotencyOf("k".repeat(32), PLAIN, "team")).toEqual({
     hashes: { idempotencyHash: "fa545764ba7170f2ea9040c798b0ddb4", parametersHash: "46ec37b65457ec89" },
     ownerKey: "00bad9ba247cdbd9c1d71f9bf93e01f7bfb06b93cf2859b7",
+    isGuessable: true,
   });
 });
 

@@ -25,7 +25,10 @@ const DECLARED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).
 const ROUTES: HttpTable = [
   ["GET /new?size=3"],
   ["PUT /new"],
-  ["POST /new", { variant: "idempotent", headers: { "Idempotency-Key": "flood".repeat(8) } }],
+  [
+    "POST /new",
+    { variant: "idempotent", headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } },
+  ],
   ["POST /new", { body: `size=3&label=flood&${DECLARED}` }],
   ["POST /new", { variant: "invalid escapes", body: "%ff&".repeat(16_000), refusal: 400 }],
   ["GET /new", PAGE],
