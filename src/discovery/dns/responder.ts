@@ -131,8 +131,12 @@ export class Responder {
   /**
    * Yields a snapshot of a zone without its SOA record, and without the sets that a secondary could reject.
    * This lists the addresses of all clusters, so it is only for secondaries.
+   * @param onDamaged Called for each token that is left out because its records cannot be built.
    */
-  async *zoneRecords(zone: Zone): AsyncIterable<RRset> {
+  async *zoneRecords(
+    zone: Zone,
+    onDamaged?: (cluster: Cluster, error: unknown) => void,
+  ): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
     // A secondary would merge the sets of a token and a domain with the same name.
@@ -140,7 +144,13 @@ export class Responder {
     let count = 0;
     for await (const cluster of this.#source.all()) {
       if (++count % CLUSTERS_PER_TURN === 0) await ownLane.nextTurn();
-      for (const { origin, records } of this.#partsIn(zone, cluster)) {
+      let parts: readonly ClusterPart[] = [];
+      try {
+        parts = this.#partsIn(zone, cluster);
+      } catch (error) {
+        onDamaged?.(cluster, error);
+      }
+      for (const { origin, records } of parts) {
         if (isContested(zone, origin)) {
           if (origins.has(origin) || (origin !== cluster.domain && (await this.#source.findByDomain(origin))))
             continue;

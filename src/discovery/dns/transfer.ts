@@ -7,7 +7,9 @@ import { assert } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
+import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
+import { tokenHash } from "../rules/token-hash.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery } from "./query.ts";
@@ -30,6 +32,7 @@ export interface TransferOptions {
 export class ZoneTransfers {
   readonly #options: TransferOptions;
   readonly #logRefusal = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  readonly #logDamage = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
   #running = 0;
   /** The number of successful transfers. */
   completed = 0;
@@ -77,8 +80,14 @@ export class ZoneTransfers {
         bytes += message.length;
         return message;
       };
+      const onDamaged = ({ token }: Cluster, error: unknown): void =>
+        this.#logDamage("left a token with malformed data out of a zone transfer", {
+          zone: zone.name,
+          "token-hash": tokenHash(token),
+          error,
+        });
       // A transfer starts and ends with the SOA record (RFC 5936 §2.2).
-      for (const sets of [[soa], responder.zoneRecords(zone), [soa]]) {
+      for (const sets of [[soa], responder.zoneRecords(zone, onDamaged), [soa]]) {
         for await (const set of sets) {
           records += set.data.length;
           if (writer.add("answer", set)) continue;

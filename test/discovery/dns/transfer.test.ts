@@ -320,3 +320,35 @@ test.each([
 ])("%s is not a transfer", (_name, message) => {
   expect(primary().transfers.answer(message, SECONDARY)).toBeUndefined();
 });
+
+const reportWith = (token: string, clientUrl: string): string =>
+  JSON.stringify({
+    purpose: "report",
+    token,
+    time: 1,
+    size: 1,
+    clusterId: "c1",
+    generation: 1,
+    sequence: 1,
+    members: [
+      { id: "a1", name: "a", peerUrls: ["http://10.9.9.9:2380"], clientUrls: [clientUrl], isLearner: false },
+    ],
+  });
+
+test.each([
+  ["has a malformed client URL", reportWith("e".repeat(48), "http://[x:2379")],
+  ["is not JSON", "{"],
+])("a token whose stored report %s is left out, and the others are transferred", async (_name, message) => {
+  const { registry, transfers, log } = primary();
+  const damaged = registry.textbook("e".repeat(48), 1);
+  const signed = { report: { message } } as NonNullable<typeof damaged.signed>;
+  registry.clusters.set(damaged.token, { ...damaged, signed });
+  registry.textbook(TOKEN, 2);
+  const query = queryFor("discovery.internal", "AXFR");
+  const records = recordsOf(await messagesOf(transfers.answer(query, SECONDARY)));
+  expect(records.filter(({ type }) => type === "TXT").map(show)).toEqual([expect.stringContaining("size=2")]);
+  expect(log).toMatchObject([
+    { level: "warn", "token-hash": expect.any(String) },
+    { msg: "transferred a zone" },
+  ]);
+});
