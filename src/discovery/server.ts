@@ -123,6 +123,7 @@ async function openCertificate(
 async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
   const dns = await DnsServer.start({
     listen: options.listenDns,
+    skipsUnusable: options.skipsUnusableDns,
     zones: options.dnsZones,
     allowedDomains: options.dnsAllowedDomains,
     clientPort: options.dnsClientPort,

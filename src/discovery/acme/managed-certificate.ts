@@ -54,7 +54,7 @@ export class ManagedCertificate implements ServerTls {
   #retry: Retry;
   #running: Promise<void> | undefined;
 
-  /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unusable account key. */
+  /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unreadable account key. */
   constructor(options: AcmeOptions, dataDir: string, logger: Logger) {
     const ca = options.directory.replace("https://", "").replaceAll(/[^\w.]+/g, "-");
     const path = (name: string): string => join(dataDir, "acme", ca, name);
@@ -62,8 +62,7 @@ export class ManagedCertificate implements ServerTls {
     this.#options = options;
     this.#logger = logger;
     this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
-    if (!existsSync(account)) writePrivateFile(account, newKey());
-    privateKeyIn(account, readFileOf("key", account));
+    prepareAccountKey(account, logger);
     this.#retry = readRetry(this.#files.retry);
     try {
       if (existsSync(certificate)) this.#issued = parse(certificate, readFileSync(certificate), options.host);
@@ -194,6 +193,24 @@ export class ManagedCertificate implements ServerTls {
       "retry-now": `delete ${this.#files.retry} and restart`,
     });
   }
+}
+
+/** A damaged key is replaced, because a new account can order the same certificate. */
+function prepareAccountKey(file: string, logger: Logger): void {
+  if (existsSync(file)) {
+    const pem = readFileOf("key", file);
+    try {
+      privateKeyIn(file, pem);
+      return;
+    } catch (error) {
+      writePrivateFile(`${file}.damaged`, pem);
+      logger.warn("the ACME account key cannot be used; creating a new account", {
+        error: messageOf(error),
+        "moved-to": `${file}.damaged`,
+      });
+    }
+  }
+  writePrivateFile(file, newKey());
 }
 
 /** @param pem A key and its chain. @throws EnvironmentError that begins with `name`. */

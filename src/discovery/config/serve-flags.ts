@@ -215,7 +215,7 @@ export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptio
  * @throws UsageError for an invalid flag or combination of flags.
  */
 export function readServeOptions(argv: readonly string[], environment: Environment) {
-  const { values, given, rest, help } = parseWithDefaults(argv, environment);
+  const { values, given, rest, help, defaulted } = parseWithDefaults(argv, environment);
   if (help) return undefined;
   const publicHost = values.public || undefined;
   const contact = values.contact || undefined;
@@ -267,6 +267,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
     listenDns: values.listenDns,
+    /** Whether `--public` found the DNS addresses itself, so that an unusable one is no mistake of the operator. */
+    skipsUnusableDns: defaulted.includes("listen-dns"),
     // A repeated zone would be served twice and cause duplicate NOTIFY messages.
     dnsZones: [...new Set(values.dnsZone)],
     dnsAllowedDomains: values.dnsAllowDomain,
@@ -292,11 +294,15 @@ export function isExposed({ scheme, host }: HttpAddress): boolean {
 /** Passes the defaults of `--public` as the variables of the flags that were not set. */
 function parseWithDefaults(argv: readonly string[], environment: Environment) {
   const parsed = parseFlags(ACCEPTED_FLAGS, argv, environment);
-  if (parsed.values.public === "") return parsed;
-  const defaults = Object.entries(publicDefaults(parsed.values.public))
-    .filter(([name]) => !parsed.given.has(name))
-    .map(([name, value]) => [variableName(name, QUORATE_PREFIX), value] as const);
-  return parseFlags(ACCEPTED_FLAGS, argv, { ...environment, ...Object.fromEntries(defaults) });
+  if (parsed.values.public === "") return { ...parsed, defaulted: [] as string[] };
+  const defaults = Object.entries(publicDefaults(parsed.values.public)).filter(
+    ([name]) => !parsed.given.has(name),
+  );
+  const variables = defaults.map(([name, value]) => [variableName(name, QUORATE_PREFIX), value] as const);
+  return {
+    ...parseFlags(ACCEPTED_FLAGS, argv, { ...environment, ...Object.fromEntries(variables) }),
+    defaulted: defaults.map(([name]) => name),
+  };
 }
 
 function check(

@@ -2,7 +2,7 @@
 
 import { networkInterfaces } from "node:os";
 import { must } from "#lib/assert.ts";
-import { EnvironmentError, hasCode } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, messageOf } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -45,6 +45,8 @@ import type { Zone } from "./zone.ts";
 export interface DnsOptions extends Omit<ResponderOptions, "scopes"> {
   /** Each address serves UDP and TCP. Port 0 picks a port that is free for both. */
   readonly listen: readonly HostPort[];
+  /** Only warns of an address that is taken or not ready, as long as another one works. */
+  readonly skipsUnusable?: boolean;
   /** UDP replies per second for each client network (IPv4 /24, IPv6 /56). 0 disables the limit. */
   readonly rateLimit: number;
   /** The number of UDP threads, capped at 1 without SO_REUSEPORT. 0 serves UDP on the main thread. */
@@ -158,10 +160,10 @@ export class DnsServer {
   }
 
   async #listen(): Promise<void> {
-    const { listen, budget, rateLimit, udpThreads, discovery, zones } = this.#options;
+    const { budget, rateLimit, udpThreads, discovery, zones } = this.#options;
     const onError = this.#onError;
     const open = (): TcpServer => new TcpServer(this.#answerTcp, onError, { ...TCP_LIMITS, budget });
-    for (const endpoint of listen) this.#bound.push(...(await listenTcp(endpoint, open)));
+    await this.#bindAll(open);
     // A later error, such as running out of file descriptors, affects one client and must not stop the server.
     for (const { tcp } of this.#bound) tcp.server.on("error", onError);
 
@@ -180,6 +182,33 @@ export class DnsServer {
       this.#logger.warn(
         "DNS responses are not rate limited; set --dns-rate-limit if untrusted networks can reach this server",
       );
+  }
+
+  async #bindAll(open: () => TcpServer): Promise<void> {
+    const { listen, skipsUnusable = false } = this.#options;
+    const skipped = new Map<HostPort, unknown>();
+    for (const endpoint of listen) {
+      try {
+        this.#bound.push(...(await listenTcp(endpoint, open)));
+      } catch (error) {
+        const isUnusable = hasCode(error, "port_taken") || hasCode(error, "address_absent");
+        if (!skipsUnusable || !isUnusable) throw error;
+        skipped.set(endpoint, error);
+      }
+    }
+    for (const [{ host, port }, error] of skipped) {
+      if (this.#bound.length === 0) throw error;
+      this.#logger.warn(
+        "cannot serve DNS on one address; if resolvers need it, restart the service once the address is usable",
+        {
+          address: joinHostPort(host, port),
+          // The kernel lists an IPv6 address while it still checks for duplicates, but nobody can bind it yet.
+          error: hasCode(error, "address_absent")
+            ? "the address is tentative or was removed"
+            : messageOf(error),
+        },
+      );
+    }
   }
 
   /** Notifies secondaries of all zones now, and later of the zones affected by each change. */

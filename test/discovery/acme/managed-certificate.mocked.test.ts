@@ -1,6 +1,6 @@
 /** The certificate's checks and back-off, with a CA that the test controls. test/interop/acme has a real one. */
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
-import { globSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ManagedCertificate } from "#discovery/acme/managed-certificate.ts";
@@ -83,3 +83,19 @@ test("renewal and retries follow the certificate's lifetime", () => {
   expect([1, 2, 3, 5000].map((failures) => retryDelay(failures, undefined) / 60_000)).toEqual([1, 2, 4, 360]);
   expect(retryDelay(20, lasting(DAY_MS))).toBe(48 * 60_000);
 });
+
+test.each(["", "-----BEGIN PRIV"])(
+  "the account key %j is moved aside, and the certificate stays",
+  async (damaged) => {
+    order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
+    const folder = temporaryFolder();
+    await start(folder).says("obtained a certificate");
+    const file = join(folder, "acme/ca.test-dir/account.key");
+    writeFileSync(file, damaged);
+    const { managed, says } = start(folder);
+    await says("the ACME account key cannot be used");
+    expect(managed.isIssued).toBe(true);
+    expect(readFileSync(`${file}.damaged`, "utf8")).toBe(damaged);
+    expect(createPrivateKey(readFileSync(file)).type).toBe("private");
+  },
+);
