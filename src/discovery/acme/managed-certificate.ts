@@ -19,7 +19,7 @@ import type { ServerTls } from "#wire/pki/tls.ts";
 import { type CertificateOrder, orderCertificate } from "./order-certificate.ts";
 import { renewalTime, retryDelay, type Validity } from "./renewal-times.ts";
 
-export type AcmeOptions = Pick<CertificateOrder, "directory" | "host" | "contact">;
+export type AcmeOptions = Pick<CertificateOrder, "directory" | "host" | "contact" | "binding">;
 
 interface Issued extends Validity {
   readonly material: SecureContextOptions;
@@ -54,7 +54,7 @@ export class ManagedCertificate implements ServerTls {
   #retry: Retry;
   #running: Promise<void> | undefined;
 
-  /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unreadable account key. */
+  /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unreadable key. */
   constructor(options: AcmeOptions, dataDir: string, logger: Logger) {
     const ca = options.directory.replace("https://", "").replaceAll(/[^\w.]+/g, "-");
     const path = (name: string): string => join(dataDir, "acme", ca, name);
@@ -62,6 +62,8 @@ export class ManagedCertificate implements ServerTls {
     this.#options = options;
     this.#logger = logger;
     this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
+    // A mistake here must not wait for the first order, which may be months away.
+    options.binding?.readHmacKey();
     prepareAccountKey(account, logger);
     this.#retry = readRetry(this.#files.retry);
     try {

@@ -1,10 +1,11 @@
 /** One ACME order with the HTTP-01 challenge (RFC 8555 §7.4, §8.3). */
 import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, messageOf } from "#lib/errors.ts";
 import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
 import { chooseProxy } from "#wire/client/proxy-for.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
+import { type AccountBinding, HMAC_KEY_SOURCES } from "../config/account-binding.ts";
 
 export interface CertificateOrder {
   /** The URL of the CA's ACME directory (RFC 8555 §7.1.1). */
@@ -12,6 +13,7 @@ export interface CertificateOrder {
   readonly host: string;
   /** An email address, without `mailto:`. */
   readonly contact: string | undefined;
+  readonly binding?: AccountBinding | undefined;
   /** Private keys in PEM. */
   readonly accountKey: string;
   readonly key: string;
@@ -24,21 +26,16 @@ export interface CertificateOrder {
   readonly signal: AbortSignal;
 }
 
+const BINDING_REQUIRED = "urn:ietf:params:acme:error:externalAccountRequired";
 const REQUEST_MS = 30_000;
 /** The pause between two polls doubles up to the second value. */
 const POLL_MS = { first: 250, max: 8000 };
 
 /** @returns the certificate chain in PEM, unchecked. @throws Error whose message may quote the CA. */
 export async function orderCertificate(request: CertificateOrder): Promise<string> {
-  const { host, contact, signal } = request;
+  const { host, signal } = request;
   useOwnTransport(request);
-  const client = new acme.Client({ directoryUrl: request.directory, accountKey: request.accountKey });
-  const terms = await client.getTermsOfServiceUrl();
-  if (typeof terms === "string") request.onTerms(terms);
-  await client.createAccount({
-    termsOfServiceAgreed: true,
-    ...(contact !== undefined && { contact: [`mailto:${contact}`] }),
-  });
+  const client = await openAccount(request);
   let order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
   // The library's own polling cannot be aborted, and would delay a shutdown.
   const leave = async (status: string): Promise<void> => {
@@ -72,11 +69,43 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   return client.getCertificate(order);
 }
 
+/** Finds or creates the account of `accountKey`. */
+async function openAccount({
+  directory,
+  accountKey,
+  contact,
+  binding,
+  onTerms,
+}: CertificateOrder): Promise<acme.Client> {
+  const client = new acme.Client({
+    directoryUrl: directory,
+    accountKey,
+    ...(binding && { externalAccountBinding: { kid: binding.kid, hmacKey: binding.readHmacKey() } }),
+  });
+  const terms = await client.getTermsOfServiceUrl();
+  if (typeof terms === "string") onTerms(terms);
+  // Some CAs accept a binding only once. After this lookup has found the account, the library sends none.
+  if (binding !== undefined) await client.createAccount({ onlyReturnExisting: true }).catch(() => undefined);
+  try {
+    await client.createAccount({
+      termsOfServiceAgreed: true,
+      ...(contact !== undefined && { contact: [`mailto:${contact}`] }),
+    });
+  } catch (error) {
+    if (binding === undefined || error instanceof EnvironmentError) throw error;
+    throw failure(
+      `the CA rejected the account with the key ID ${JSON.stringify(binding.kid)}: ${messageOf(error)}`,
+      "check --acme-eab-kid and its HMAC key, or get a new pair from the CA, because some are valid only once",
+    );
+  }
+  return client;
+}
+
 /**
  * Sends the library's requests with our client, which has the system's CAs, proxies, and limits on time and size. The
  * library then also leaves retries to us. The setting is global, so a process runs one order at a time.
  */
-function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
+function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): void {
   const client = new HttpClient({ tls: chooseTrust, proxyFor: chooseProxy });
   acme.axios.defaults.adapter = async (config) => {
     const url = new URL(config.url ?? "");
@@ -105,6 +134,12 @@ function useOwnTransport({ signal, onRetryAfter }: CertificateOrder): void {
     const after = headers["retry-after"];
     if (status >= 400 && after !== undefined)
       onRetryAfter(/^\d+$/.test(after) ? Date.now() + 1000 * Number(after) : Date.parse(after));
+    // The library's errors lack the type of the problem.
+    if (status >= 400 && binding === undefined && body.includes(BINDING_REQUIRED))
+      throw failure(
+        "the CA requires external account binding",
+        `get a key ID and an HMAC key from the CA, and set --acme-eab-kid and ${HMAC_KEY_SOURCES}`,
+      );
     return { status, statusText: "", headers: { ...headers }, data: body, config };
   };
 }

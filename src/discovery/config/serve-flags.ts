@@ -27,6 +27,7 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { normalName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
+import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
 import { ADMIN_KEY_FILE, publicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
@@ -65,6 +66,7 @@ export const SERVE_FLAGS = {
       ),
       parse: parseDirectory,
     },
+    ...BINDING_FLAGS,
   },
   HTTP: {
     "listen-http": list("URLs to listen on; https:// needs --public, or --cert-file and --key-file", {
@@ -222,15 +224,17 @@ export function readServeOptions(argv: readonly string[], environment: Environme
   const isSecure = publicHost !== undefined && values.listenHttp.some(({ scheme }) => scheme === "https");
   const usesAcme = isSecure && values.certFile === "" && values.keyFile === "";
   check(values, rest, usesAcme);
-  if (given.has("acme-directory") && !usesAcme)
-    throw new UsageError("--acme-directory needs --public and an https:// address, without --cert-file");
+  const acmeFlag = [...given].find((name) => name.startsWith("acme-"));
+  if (acmeFlag !== undefined && !usesAcme)
+    throw new UsageError(`--${acmeFlag} needs --public and an https:// address, without --cert-file`);
+  const binding = parseAccountBinding(values, environment);
   const generatesAdminKey = publicHost !== undefined && !given.has("admin-key");
   return {
     /** The host name of `--public`. */
     publicHost,
     /** The operator's email address. */
     contact,
-    acme: usesAcme ? { host: publicHost, contact, directory: values.acmeDirectory } : undefined,
+    acme: usesAcme ? { host: publicHost, contact, directory: values.acmeDirectory, binding } : undefined,
     /** Whether the addresses for which `isExposed` holds only redirect and answer ACME challenges. */
     redirectsHttp: isSecure,
     privateMetrics: values.privateMetrics,

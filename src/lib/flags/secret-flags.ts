@@ -6,6 +6,8 @@ export const JOIN_URL_VARIABLE = "QUORATE_JOIN_URL";
 export const PREVIOUS_JOIN_URL_VARIABLE = "QUORATE_PREVIOUS_JOIN_URL";
 /** Encrypts the backups of a discovery service's registry. */
 export const SECRET_VARIABLE = "QUORATE_SECRET";
+/** The secret of an external account binding at an ACME CA. */
+export const EAB_KEY_VARIABLE = "QUORATE_ACME_EAB_HMAC_KEY";
 
 /** The settings of the packaged unit, quorate-member.service. */
 export const MEMBER_ENV_FILE = "/etc/quorate/member.env";
@@ -15,6 +17,7 @@ export const SECRET_VARIABLES: ReadonlySet<string> = new Set([
   JOIN_URL_VARIABLE,
   PREVIOUS_JOIN_URL_VARIABLE,
   SECRET_VARIABLE,
+  EAB_KEY_VARIABLE,
 ]);
 
 /** `findJoinUrl` applies it. */

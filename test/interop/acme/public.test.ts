@@ -162,3 +162,39 @@ test("the service reaches its CA through a proxy with a password", async (contex
   await site.serve(env).says(OBTAINED);
   expect(new Set(proxy.requests)).toEqual(new Set([`CONNECT acme.test:${site.ca.port}`]));
 });
+
+const HMAC_KEY = "q3Zt-8mKx_1VbN7cR0yLw5HdJ2sUe9AfGi4oPnT6XkE";
+const WITH_BINDING = { externalAccountBindingRequired: true, externalAccountMACKeys: { customer: HMAC_KEY } };
+
+test.concurrent("a CA that requires external account binding issues and renews the certificate", async (context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab);
+  await site.startPebble({ ...WITH_BINDING, certificateValidityPeriod: 5 });
+  const file = join(lab.dir, "hmac.key");
+  writeFileSync(file, `${HMAC_KEY}\n`);
+  const service = site.serve({
+    SSL_CERT_FILE: site.caFile,
+    QUORATE_ACME_EAB_KID: "customer",
+    QUORATE_ACME_EAB_HMAC_KEY_FILE: file,
+  });
+  await service.says(OBTAINED);
+  // The renewal must not depend on the binding, which a CA may accept only once.
+  writeFileSync(file, "spent");
+  await expect(service.says(OBTAINED, service.mark())).resolves.toBeDefined();
+});
+
+test.concurrent.for([
+  ["missing", {}, /requires external account binding.*--acme-eab-kid/],
+  [
+    "wrong",
+    { QUORATE_ACME_EAB_KID: "customer", QUORATE_ACME_EAB_HMAC_KEY: `A${HMAC_KEY.slice(1)}` },
+    /rejected the account with the key ID "customer": .*check --acme-eab-kid/,
+  ],
+] as const)("a %s external account binding says what to set", async ([, variables, advice], context) => {
+  const [lab] = openLab(context, pebble);
+  const site = await prepare(lab);
+  await site.startPebble(WITH_BINDING);
+  const failed = await site.serve({ SSL_CERT_FILE: site.caFile, ...variables }).says(FAILED);
+  expect(entryOf(failed)["error"]).toMatch(advice);
+  expect(failed.input).not.toContain(HMAC_KEY.slice(1));
+});
