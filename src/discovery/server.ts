@@ -15,6 +15,7 @@ import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
+import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
 import { dnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
 import { firstCommand } from "./first-command.ts";
@@ -133,6 +134,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     allowTransfer: options.dnsAllowTransfer,
     nameServers: options.dnsNameServers,
     nameServerAddresses: options.dnsNameServerAddresses,
+    caaRecords: listCaaRecords(options),
     discovery,
     budget,
     logger: logger.named("discovery/dns"),
@@ -167,6 +169,7 @@ function startHttpAndGrpc(core: Core, dns: DnsServer | undefined): Promise<HttpS
     redirectApp: options.redirectsHttp
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,
+    hsts: chooseHsts(options),
     grpcMethods: v3Methods({ ...services, logger: core.logger.named("discovery/v3") }),
     listen: listenHttp,
     tls,

@@ -22,6 +22,7 @@ export function publicDefaults(host: string): Readonly<Record<string, string>> {
     "dns-zone": `d.${host}`,
     // The host already has an address record, so the delegation needs no glue.
     "dns-name-server": host,
+    "dns-caa": "none",
     "private-metrics": "true",
     "allow-custom-tokens": "false",
     "max-size": "9",

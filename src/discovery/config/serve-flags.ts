@@ -170,6 +170,14 @@ export const SERVE_FLAGS = {
       placeholder: "DOMAIN",
       each: parseDomain,
     }),
+    "dns-caa": list(
+      "CAs that may issue certificates for names in --dns-zone, such as letsencrypt.org, or none or any",
+      {
+        fallback: ["any"],
+        placeholder: "DOMAIN",
+        each: parseDomain,
+      },
+    ),
     "dns-client-port": integer(
       "client port in SRV records and start commands, unless a token sets one",
       2379,
@@ -276,6 +284,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     // A repeated zone would be served twice and cause duplicate NOTIFY messages.
     dnsZones: [...new Set(values.dnsZone)],
     dnsAllowedDomains: values.dnsAllowDomain,
+    dnsCaa: values.dnsCaa,
     dnsClientPort: values.dnsClientPort,
     dnsThreads: values.dnsThreads,
     dnsRateLimit: values.dnsRateLimit,

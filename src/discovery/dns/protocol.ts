@@ -1,6 +1,6 @@
 /** DNS protocol constants, from the IANA DNS parameters registry. Pure. */
 
-/** RFC 1035 §3.2.2, RFC 2782, RFC 3596, RFC 6891, RFC 5936, RFC 8482. */
+/** RFC 1035 §3.2.2, RFC 2782, RFC 3596, RFC 6891, RFC 5936, RFC 8482, RFC 8659. */
 export const TYPE = {
   A: 1,
   NS: 2,
@@ -12,6 +12,7 @@ export const TYPE = {
   IXFR: 251,
   AXFR: 252,
   ANY: 255,
+  CAA: 257,
 } as const;
 
 /** RFC 1035 §3.2.4, RFC 2136 §1.3 (NONE). */

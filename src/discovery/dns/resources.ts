@@ -24,6 +24,8 @@ function fieldsOf(set: EncodableSet): readonly Partial<Resource>[] {
       return set.data.map((address) => ({ address: ipaddr.IPv6.parse(address).toNormalizedString() }));
     case "NS":
       return set.data.map((ns) => ({ ns }));
+    case "CAA":
+      return set.data.map((value) => ({ flags: 0, tag: "issue", value }));
     case "TXT":
       return set.data.map((strings) => ({
         data: (strings.length === 0 ? [""] : strings).flatMap(splitText),

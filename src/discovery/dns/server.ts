@@ -106,11 +106,19 @@ export class DnsServer {
   }
 
   constructor(options: DnsOptions) {
-    const { zones, allowedDomains, clientPort, nameServers, nameServerAddresses } = options;
+    const { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, caaRecords = [] } = options;
     const scopes = createScopes(randomSeed());
     this.#options = options;
     this.#logger = options.logger.named("discovery/dns/server");
-    this.#settings = { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, scopes };
+    this.#settings = {
+      zones,
+      allowedDomains,
+      clientPort,
+      nameServers,
+      nameServerAddresses,
+      caaRecords,
+      scopes,
+    };
     this.#responder = new Responder({ ...this.#settings, discovery: options.discovery });
     this.#respond = respondAlways(this.#responder, this.#onError);
     this.#transfers = new ZoneTransfers({

@@ -1,4 +1,4 @@
-/** Our authoritative zones and their fixed records: SOA, NS and name server addresses. Pure. */
+/** Our authoritative zones and their fixed records: SOA, NS, CAA and name server addresses. Pure. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
 import type { RRset } from "../rules/dns-records.ts";
@@ -12,7 +12,7 @@ export interface Zone {
   readonly holdsTokens: boolean;
   /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;
-  /** The NS records and the addresses of name servers inside the zone. `soaOf` builds the SOA record. */
+  /** The NS and CAA records, and the addresses of name servers inside the zone. `soaOf` builds the SOA record. */
   readonly records: readonly RRset[];
   /** NS and glue records for our own child zones (RFC 1034 §4.2.1). */
   readonly delegations: readonly RRset[];
@@ -29,6 +29,8 @@ export interface ZoneOptions {
   readonly nameServers: readonly string[];
   /** The addresses published for name servers inside a zone. */
   readonly nameServerAddresses: readonly string[];
+  /** CAA records, each at the name of a zone. */
+  readonly caaRecords?: readonly RRset[];
 }
 
 /** The TTL of NS and SOA records and of complete clusters, which rarely change. */
@@ -66,7 +68,8 @@ export function zonesOf(options: ZoneOptions): readonly Zone[] {
   );
   return names.map((name) => {
     const below = names.filter((other) => isBelow(other, name));
-    const records = apex.get(name) ?? [];
+    const caa = options.caaRecords?.filter((set) => set.name === name) ?? [];
+    const records = [...(apex.get(name) ?? []), ...caa];
     return {
       name,
       holdsTokens: tokens.has(name),

@@ -54,6 +54,8 @@ export interface HttpServerOptions {
   readonly app: Pick<App, "fetch">;
   /** Replaces `app` and gRPC on the addresses that other machines reach without TLS. */
   readonly redirectApp?: Pick<App, "fetch"> | undefined;
+  /** The value of `Strict-Transport-Security`. */
+  readonly hsts?: string | undefined;
   readonly listen: readonly HttpAddress[];
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
@@ -222,7 +224,9 @@ export class HttpServer {
 function requestHandler(
   options: HttpServerOptions,
 ): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
-  const { app } = options;
+  const { app, hsts } = options;
+  // Without an https address of its own, the service is behind a load balancer that has one.
+  const isBehindBalancer = options.tls === undefined;
   const fetch = (request: Request, env: NodeBindings): Response | Promise<Response> =>
     request.method === "HEAD" ? fetchHead(app, request, env) : app.fetch(request, env);
   const listener = getRequestListener(fetch, {
@@ -254,6 +258,8 @@ function requestHandler(
     if (incoming instanceof Http2ServerRequest) incoming.headers.host = incoming.authority;
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).
     if (incoming.url === "*" && incoming.method === "OPTIONS") incoming.url = "/";
+    if (hsts !== undefined && (isBehindBalancer || "encrypted" in incoming.socket))
+      outgoing.setHeader("Strict-Transport-Security", hsts);
     return listener(incoming, outgoing);
   };
 }

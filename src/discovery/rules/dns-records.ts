@@ -1,6 +1,6 @@
 /** Resource record types. Names follow dns/name.ts and keep the case in which they are published. Pure. */
 
-export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT";
+export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "CAA";
 
 /** RFC 1035 §3.3.13. Times are seconds. */
 export interface Soa {
@@ -40,5 +40,7 @@ export type RRset =
   /** RFC 5952 text. */
   | Set<"AAAA", string>
   | Set<"SRV", Srv>
+  /** The values of `issue` properties: the domain of a CA, or `;` for none (RFC 8659 §4.2). */
+  | Set<"CAA", string>
   /** Each record is a list of strings; a string of more than 255 bytes is sent as several. */
   | Set<"TXT", readonly string[]>;

@@ -1,9 +1,12 @@
 /** The options that `--public` leads to, and the service that runs with them. */
+import { Resolver } from "node:dns/promises";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { chooseHsts, listCaaRecords } from "#discovery/config/zone-isolation.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
@@ -76,9 +79,11 @@ async function serve(...flags: string[]) {
     createLogger("debug", (line) => lines.push(line)),
   );
   onTestFinished(() => service.close());
-  const [exposed = "", local = ""] = service.httpAddresses.map((url) => url.replace("0.0.0.0", "127.0.0.1"));
+  const [exposed = "", local = "", secure = ""] = service.httpAddresses.map((url) =>
+    url.replace("0.0.0.0", "127.0.0.1"),
+  );
   const [, key = ""] = readFileSync(join(data, "admin.key"), "utf8").trim().split(" ");
-  return { exposed, local, key, log: () => lines.join("") };
+  return { exposed, local, secure, dns: service.dnsAddresses, key, log: () => lines.join("") };
 }
 
 test("port 80 redirects browsers, and rejects programs and gRPC", async () => {
@@ -135,4 +140,32 @@ test("the start logs the delegation, with advice if the zone shares the host's d
   const apart = (await serve("--dns-zone=example.net", ...glue)).log();
   expect(apart).toContain('["example.net. IN NS ns.example.net.","ns.example.net. IN A 192.0.2.53"]');
   expect(apart).not.toContain("cookies");
+});
+
+const HSTS = "max-age=31536000";
+
+test("--public sends HSTS over TLS only, and its zone forbids certificates", async () => {
+  const { exposed, local, secure, dns } = await serve();
+  const session = connect(secure, { rejectUnauthorized: false });
+  const [headers] = (await once(session.request({ ":path": "/admin" }), "response")) as unknown[];
+  session.destroy();
+  expect(headers).toMatchObject({ "strict-transport-security": `${HSTS}; includeSubDomains` });
+  for (const url of [exposed, local])
+    expect((await fetch(url)).headers.has("strict-transport-security")).toBe(false);
+  const resolver = new Resolver();
+  resolver.setServers(dns);
+  expect(await resolver.resolveCaa(`d.${HOST}`)).toMatchObject([{ critical: 0, issue: ";" }]);
+});
+
+test.each([
+  ["--dns-zone=example.net", HSTS, [";"]],
+  ["--dns-caa=letsencrypt.org,pki.goog", HSTS, ["letsencrypt.org", "pki.goog"]],
+  ["--dns-caa=any", HSTS, []],
+  ["--dns-zone=example.com", HSTS, []],
+  ["--listen-dns=", HSTS, [";"]],
+  [`--public-url=http://${HOST}`, undefined, [";"]],
+])("with %s, HSTS leaves subdomains alone", (flag, hsts, issuers) => {
+  const options = read([flag]);
+  expect(chooseHsts(options)).toBe(hsts);
+  expect(listCaaRecords(options).flatMap<unknown>(({ data }) => data)).toEqual(issuers);
 });
