@@ -23,7 +23,7 @@ import { createApp } from "./http/app.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
 import { logPublicNotices } from "./public-notices.ts";
-import { openRegistry } from "./registry/open-registry.ts";
+import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";
@@ -61,6 +61,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
   try {
     const fileTls =
       options.tls && (await openServerTls({ ...options.tls, files: options.tls }, logger.named("wire/pki")));
+    restoreKeys(options, logger);
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
 

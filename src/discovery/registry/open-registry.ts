@@ -1,4 +1,5 @@
 /** Opens the registry that `--store` names. Only `--store etcd` loads the etcd client. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
@@ -7,6 +8,7 @@ import { storeLocation } from "../config/store-flags.ts";
 import { LocalRegistry } from "./local-registry.ts";
 import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
+import { unpackServiceFiles } from "./sqlite/service-files.ts";
 import { openSqliteStore } from "./sqlite/sqlite.ts";
 
 export interface OpenedRegistry {
@@ -38,4 +40,17 @@ export async function openRegistry({ etcd, data }: ServeOptions, logger: Logger)
     logger,
   });
   return { registry, location: storeLocation(etcd), metrics: registry.metrics };
+}
+
+/** Takes the keys out of a backup that was put in the registry's place. Call this before anything generates new ones. */
+export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger): void {
+  const registry = join(data, REGISTRY_FILE);
+  if (etcd !== undefined || !existsSync(registry)) return;
+  for (const change of unpackServiceFiles(registry)) logger.warn(change);
+  if (access.generatesAdminKey && !existsSync(access.adminKeyFile ?? ""))
+    logger.warn(
+      "the registry exists but its admin key does not, so a new key is generated; " +
+        "to keep using an earlier key, put it in this file",
+      { file: access.adminKeyFile },
+    );
 }

@@ -14,7 +14,8 @@ import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
-import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
+import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { UsageError } from "#lib/errors.ts";
 import { fileChunks } from "#lib/files/file-chunks.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
@@ -52,7 +53,8 @@ Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
 
 It backs up the registry of the service that the package runs on this machine.
 For another registry, use --data-dir or the service's --store flags. The service can keep running.
-The new backup replaces FILE.
+The new backup replaces FILE. Keep it secret: it holds every token, and the admin key, ACME account key and
+certificate that --public keeps in the data directory.
 With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
 
 With --from, it lists the backups there. With FILE, which must not exist, it fetches the newest intact one.
@@ -143,9 +145,12 @@ async function saveRegistry(values: Values, given: ReadonlySet<string>, file: st
       advice: "set --data-dir, or run the command in another directory",
     });
   const etcd = installed?.options().etcd ?? readStoreOptions(values, given);
+  const folder = installed?.dataDir() ?? dataDir;
+  const files = collectServiceFiles(folder);
   const { clusters, members } =
     etcd === undefined
-      ? await backUpSqlite(join(installed?.dataDir() ?? dataDir, REGISTRY_FILE), file)
-      : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true });
-  return `${plural(clusters, "token")}, ${plural(members, "member")}`;
+      ? await backUpSqlite(join(folder, REGISTRY_FILE), file, INDEX_JUMP, files)
+      : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true }, files);
+  const keys = files.length === 0 ? "" : `, ${plural(files.length, "private key file")}`;
+  return `${plural(clusters, "token")}, ${plural(members, "member")}${keys}`;
 }

@@ -10,6 +10,11 @@ import {
   type StoreAccess,
 } from "#discovery/config/store-flags.ts";
 import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
+import {
+  readPackedFiles,
+  restoreServiceFiles,
+  unpackServiceFiles,
+} from "#discovery/registry/sqlite/service-files.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { progressBar } from "#lib/terminal/progress-bar.ts";
@@ -23,6 +28,11 @@ const FLAGS = {
       ...text("prefix in the target cluster; defaults to --store-prefix", "", "PREFIX"),
       parse: parsePrefix,
     },
+    "keys-to": text(
+      "data directory for the admin key and certificate in a backup, if --to is an etcd cluster",
+      "",
+      "DIR",
+    ),
     live: boolean("copy a source that is still in use, without its later changes"),
   },
   etcd: STORE_ACCESS_FLAGS,
@@ -37,6 +47,7 @@ Usage: ${USAGE}
 Name an etcd cluster by its client URLs, separated by commas, or as \`srv://DOMAIN\`.
 Stop the service first. Waiting members continue when it returns at the same URL.
 The target becomes usable only after it is verified. If a copy is interrupted, repeat it.
+The admin key, ACME account key and certificate in a backup are restored too.
 An SQLite source needs its own size in free space in \`TMPDIR\`.
 To copy between etcd clusters with different credentials, go through a directory.
 `;
@@ -49,7 +60,7 @@ export const copy = defineCommand({
     "# Move it back\nquorate registry copy --from srv://etcd.example.com --to quorate-data",
     "# Restore a backup\nquorate registry copy --from registry.db --to quorate-data",
   ],
-  async run({ from, to, toPrefix, live, ...access }) {
+  async run({ from, to, toPrefix, keysTo, live, ...access }) {
     if (from === "" || to === "")
       throw new UsageError("missing --from or --to", { advice: `usage: ${USAGE}` });
     const source = addressOf(from, access);
@@ -58,12 +69,25 @@ export const copy = defineCommand({
       throw new RefusedError("registry_missing", `there is no registry in ${from}`, {
         advice: "set --from to a data directory, a backup or a URL",
       });
+    if ("file" in target && keysTo !== "") throw new UsageError("--keys-to needs an etcd cluster in --to");
+    const files = "file" in source ? readPackedFiles(source.file) : [];
+    if (!("file" in target) && files.length > 0 && keysTo === "")
+      throw new UsageError(`${from} also holds the service's keys, which are not kept in etcd`, {
+        advice: "set --keys-to to the service's data directory",
+      });
     const line = new ProgressLine(process.stderr, () => performance.now());
-    const { summary } = await copyBetween(source, target, {
-      isLive: live,
-      onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
-    }).finally(() => line.end());
+    const { summary } = await copyBetween(
+      source,
+      target,
+      {
+        isLive: live,
+        onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
+      },
+      files,
+    ).finally(() => line.end());
+    const changes = "file" in target ? unpackServiceFiles(target.file) : restoreServiceFiles(files, keysTo);
     process.stdout.write(`Registry copied and verified: ${summary}\n`);
+    for (const change of changes) printNote(change);
     // An idle front end leaves no trace in etcd.
     if (live || !("file" in source))
       printNote("later changes to the source are not copied; serve only one of the two registries");

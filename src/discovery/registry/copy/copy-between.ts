@@ -5,6 +5,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
+import type { ServiceFile } from "../sqlite/service-files.ts";
 import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
 import { EtcdPlace } from "./etcd-place.ts";
 import { openEtcdSource } from "./etcd-source.ts";
@@ -17,11 +18,12 @@ export type RegistryAddress =
   | EtcdStoreOptions
   | { readonly file: string; readonly purpose: "backup" | "registry" };
 
-/** @throws RefusedError or EnvironmentError */
+/** @param files Packed into an SQLite target. @throws RefusedError or EnvironmentError */
 export async function copyBetween(
   from: RegistryAddress,
   to: RegistryAddress,
   options: Pick<CopyOptions, "isLive" | "onProgress">,
+  files: readonly ServiceFile[] = [],
 ): Promise<Inventory> {
   const keyspaces: Keyspace[] = [];
   const connect = async (etcd: EtcdStoreOptions, use: StoreUse): Promise<EtcdPlace> => {
@@ -35,7 +37,9 @@ export async function copyBetween(
       openSource: async () =>
         "file" in from ? openSqliteSource(from.file) : openEtcdSource(await connect(from, "read")),
       openTarget: async () =>
-        "file" in to ? SqliteTarget.open(to.file, to.purpose) : EtcdTarget.open(await connect(to, "write")),
+        "file" in to
+          ? (await SqliteTarget.open(to.file, to.purpose)).include(files)
+          : EtcdTarget.open(await connect(to, "write")),
     });
   } catch (cause) {
     if (!(cause instanceof Error && "syscall" in cause)) throw cause;

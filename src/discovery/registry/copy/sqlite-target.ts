@@ -6,6 +6,7 @@ import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { PartialFile } from "../sqlite/partial-file.ts";
+import type { ServiceFile } from "../sqlite/service-files.ts";
 import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
 import { finishBackup } from "../sqlite/sqlite-backup.ts";
 import type { Change } from "../store.ts";
@@ -24,6 +25,7 @@ export class SqliteTarget implements CopyTarget {
   readonly #store: SqliteStore;
   readonly #batch: Change[] = [];
   readonly #batchRowsMax: number;
+  #files: readonly ServiceFile[] = [];
   #batchRows = 0;
   #createdIndex = 1;
   #lastIndex = 1;
@@ -50,6 +52,12 @@ export class SqliteTarget implements CopyTarget {
     this.#batchRowsMax = batchRowsMax;
   }
 
+  /** Packs the files into the registry when it is published. */
+  include(files: readonly ServiceFile[]): this {
+    this.#files = files;
+    return this;
+  }
+
   async add({ state, index }: CopiedToken): Promise<void> {
     const { token } = state;
     const cluster = isCluster(state) ? state : placeholderFor(state);
@@ -71,7 +79,7 @@ export class SqliteTarget implements CopyTarget {
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
     await this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
     await this.#store.close();
-    finishBackup(this.#part.path, 0);
+    finishBackup(this.#part.path, 0, this.#files);
     refuseOccupied(this.location, this.#purpose);
     this.#part.publish();
   }

@@ -8,6 +8,7 @@ import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
 import { PartialFile } from "./partial-file.ts";
+import { packServiceFiles, type ServiceFile } from "./service-files.ts";
 import { explained, toEnvironmentError } from "./sqlite-errors.ts";
 import { checkIntegrity } from "./sqlite-file.ts";
 
@@ -30,6 +31,7 @@ export async function backUpSqlite(
   registry: string,
   target: string,
   indexJump = INDEX_JUMP,
+  files: readonly ServiceFile[] = [],
 ): Promise<BackupCounts> {
   if (!existsSync(registry))
     throw new RefusedError("registry_missing", `there is no registry ${registry}`, {
@@ -46,7 +48,7 @@ export async function backUpSqlite(
     const service = await tryConnect(backupSocketOf(registry));
     if (service === undefined) await copyOffline(registry, part.path);
     else await copyOnline(service, registry, part.path);
-    const copy = finishBackup(part.path, indexJump);
+    const copy = finishBackup(part.path, indexJump, files);
     part.publish();
     return copy;
   } catch (error) {
@@ -118,7 +120,11 @@ async function copyOffline(registry: string, part: string): Promise<void> {
 }
 
 /** Makes the copy self-contained, checks its integrity and advances its index. */
-export function finishBackup(part: string, indexJump: number): BackupCounts {
+export function finishBackup(
+  part: string,
+  indexJump: number,
+  files: readonly ServiceFile[] = [],
+): BackupCounts {
   return explained(part, () => {
     const db = new Database(part, { fileMustExist: true });
     try {
@@ -126,6 +132,7 @@ export function finishBackup(part: string, indexJump: number): BackupCounts {
       db.pragma("journal_mode = DELETE");
       checkIntegrity(db, part, Number.POSITIVE_INFINITY);
       db.prepare("UPDATE registry SET last_index = last_index + ?").run(indexJump);
+      packServiceFiles(db, files);
       return db
         .prepare<[], BackupCounts>(
           "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members",

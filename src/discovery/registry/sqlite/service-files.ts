@@ -1,0 +1,107 @@
+/**
+ * Carries the files that the service generates, its admin key and its ACME keys and certificate, inside a backup. They are
+ * in a table of their own, which no migration knows and earlier versions ignore, so a backup is still one registry file.
+ */
+import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
+import { dirname, join } from "node:path";
+import Database from "better-sqlite3";
+import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { writePrivateFile } from "#wire/pki/key-files.ts";
+import { readFileOf } from "#wire/pki/reloading.ts";
+import { explained } from "./sqlite-errors.ts";
+
+export interface ServiceFile {
+  /** Relative to the data directory. */
+  readonly path: string;
+  readonly content: Buffer;
+}
+
+const ACME_FILE = /^acme\/[\w-][\w.-]*\/(?:account\.key|[\w.-]+\.pem)$/;
+/** This byte of the header is 1 in a backup, and 2 once a service has used the file (https://sqlite.org/fileformat.html). */
+const WRITE_VERSION_AT = 18;
+
+/** A manipulated backup must not write anywhere else. */
+const isServiceFile = (path: string): boolean => path === ADMIN_KEY_FILE || ACME_FILE.test(path);
+
+/** @throws EnvironmentError if a file is unreadable, because the backup would be incomplete. */
+export function collectServiceFiles(dataDir: string): ServiceFile[] {
+  return globSync([ADMIN_KEY_FILE, "acme/*/*"], { cwd: dataDir })
+    .filter(isServiceFile)
+    .toSorted()
+    .map((path) => ({ path, content: readFileOf("key", join(dataDir, path)) }));
+}
+
+export function packServiceFiles(db: Database.Database, files: readonly ServiceFile[]): void {
+  if (files.length === 0) return;
+  db.exec("CREATE TABLE IF NOT EXISTS service_files (path TEXT PRIMARY KEY, content BLOB NOT NULL) STRICT");
+  const insert = db.prepare("INSERT OR REPLACE INTO service_files VALUES (?, ?)");
+  for (const { path, content } of files) insert.run(path, content);
+}
+
+/** Returns nothing for a registry that a service has used, and does not lock it. @throws EnvironmentError */
+export function readPackedFiles(file: string): ServiceFile[] {
+  if (!isBackup(file)) return [];
+  return useDatabase(file, (db) => {
+    if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'service_files'").get() === undefined) return [];
+    const rows = db.prepare<[], ServiceFile>("SELECT path, content FROM service_files ORDER BY path").all();
+    return rows.filter(({ path }) => isServiceFile(path));
+  });
+}
+
+/**
+ * Moves the files out of a restored registry into its directory. After an interruption, the next call finishes the work.
+ * @returns a sentence about each file that changed. @throws EnvironmentError
+ */
+export function unpackServiceFiles(registry: string): string[] {
+  const files = readPackedFiles(registry);
+  if (files.length === 0) return [];
+  const changes = restoreServiceFiles(files, dirname(registry));
+  useDatabase(registry, (db) => db.exec("PRAGMA secure_delete = ON; DROP TABLE service_files"));
+  return changes;
+}
+
+/**
+ * The backup's keys win, because a new server generates its own at its first start. An existing certificate stays,
+ * because it is likely to be newer.
+ * @returns a sentence about each file that changed. @throws EnvironmentError
+ */
+export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: string): string[] {
+  return files.flatMap(({ path, content }) => {
+    const target = join(dataDir, path);
+    const existing = existsSync(target) ? readFileOf("key", target) : undefined;
+    if (existing !== undefined && (existing.equals(content) || path.endsWith(".pem"))) return [];
+    makeDirectory(dirname(target), 0o700);
+    if (existing !== undefined) writePrivateFile(`${target}.replaced`, existing);
+    writePrivateFile(target, content);
+    const former = existing === undefined ? "" : `; the former key is in ${target}.replaced`;
+    return [`restored ${target} from the backup${former}`];
+  });
+}
+
+function isBackup(file: string): boolean {
+  // Closing a file would release the lock of a registry that this process has open.
+  if (existsSync(`${file}-wal`)) return false;
+  const header = Buffer.alloc(WRITE_VERSION_AT + 1);
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(file, "r");
+    readSync(descriptor, header);
+  } catch {
+    // Opening the registry creates a missing file, and explains any other failure.
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+  return header[WRITE_VERSION_AT] === 1;
+}
+
+function useDatabase<T>(file: string, work: (db: Database.Database) => T): T {
+  return explained(file, () => {
+    const db = new Database(file, { fileMustExist: true });
+    try {
+      return work(db);
+    } finally {
+      db.close();
+    }
+  });
+}

@@ -1,0 +1,93 @@
+/** A backup of the registry brings back the admin key, the ACME account key and the certificate. */
+import { copyFileSync, existsSync, globSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { expect, test } from "vitest";
+import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { startServing } from "#discovery/server.ts";
+import { must } from "#lib/assert.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { quorate } from "#test/cli/support/command.ts";
+import { etcd35 } from "#test/support/lab/binaries.ts";
+import { allReady, startMember } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { writePrivateFile } from "#wire/pki/key-files.ts";
+
+const ACME_FILES = ["acme/ca.test-dir/account.key", "acme/ca.test-dir/discovery.example.com.pem"];
+
+const readKeys = (data: string) =>
+  ["admin.key", ...ACME_FILES].map((path) => ({
+    content: readFileSync(join(data, path), "utf8"),
+    mode: statSync(join(data, path)).mode & 0o777,
+  }));
+
+/** Starts and stops a public service. @returns its log. */
+async function serveOnce(data: string, ...more: string[]): Promise<string> {
+  const flags = [
+    "--public=discovery.example.com",
+    "--listen-http=http://127.0.0.1:0",
+    "--listen-dns=",
+    ...more,
+  ];
+  const options = must(readServeOptions([...flags, `--data-dir=${data}`], {}), () => "no options");
+  const lines: string[] = [];
+  const service = await startServing(
+    options,
+    createLogger("info", (line) => lines.push(line)),
+  );
+  await service.close();
+  return lines.join("");
+}
+
+async function backUp(...store: string[]) {
+  const data = temporaryFolder();
+  const backups = temporaryFolder();
+  await serveOnce(data, ...store);
+  for (const path of ACME_FILES) writePrivateFile(join(data, path), path);
+  const { stdout } = await quorate(["registry", "backup", `--data-dir=${data}`, `--to=${backups}`, ...store]);
+  expect(stdout).toContain("3 private key files");
+  const [backup = ""] = globSync(join(backups, "*.db"));
+  expect(statSync(backup).mode & 0o777).toBe(0o600);
+  return { backup, keys: readKeys(data) };
+}
+
+test("a backup in the registry's place restores the keys once, also over those of a first start", async () => {
+  const { backup, keys } = await backUp();
+  const data = temporaryFolder();
+  await serveOnce(data);
+  copyFileSync(backup, join(data, "registry.db"));
+  expect(await serveOnce(data)).toContain("admin.key.replaced");
+  expect(readKeys(data)).toEqual(keys);
+  expect(readFileSync(join(data, "registry.db"), "latin1")).not.toContain(keys[0]?.content);
+  expect(await serveOnce(data)).not.toContain("from the backup");
+});
+
+test("registry copy restores the keys, and ignores other paths in a backup", async () => {
+  const { backup, keys } = await backUp();
+  new Database(backup).exec("INSERT INTO service_files VALUES ('acme/../evil.pem', x'00')").close();
+  const data = join(temporaryFolder(), "data");
+  await quorate(["registry", "copy", `--from=${backup}`, `--to=${data}`]);
+  expect(readKeys(data)).toEqual(keys);
+  expect(existsSync(join(data, "evil.pem"))).toBe(false);
+});
+
+test("a backup without keys restores, and the service warns of its new admin key", async () => {
+  const { backup } = await backUp();
+  new Database(backup).exec("DROP TABLE service_files").close();
+  const data = temporaryFolder();
+  await quorate(["registry", "copy", `--from=${backup}`, `--to=${data}`]);
+  expect(await serveOnce(data)).toMatch(/"warn".*a new key is generated/);
+});
+
+test("a registry in etcd is backed up and restored with the keys of its front end", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const member = await startMember(lab, etcd, { name: "store", flags: [] });
+  await allReady([member]);
+  const { backup, keys } = await backUp("--store=etcd", `--store-endpoints=${member.clientUrl}`);
+  const copy = ["registry", "copy", `--from=${backup}`, `--to=${member.clientUrl}`, "--to-prefix=/restored/"];
+  expect((await quorate(copy)).stderr).toContain("set --keys-to");
+  const data = temporaryFolder();
+  await quorate([...copy, `--keys-to=${data}`]);
+  expect(readKeys(data)).toEqual(keys);
+});
