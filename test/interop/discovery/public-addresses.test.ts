@@ -18,14 +18,18 @@ exec "$NODE" -e '
   const [command, ...args] = process.argv.slice(1);
   require("node:dgram").createSocket("udp4").bind(53, "192.168.122.1", () => {
     const child = require("node:child_process").spawn(command, args, { stdio: "inherit" });
-    process.on("SIGTERM", () => child.kill());
     child.on("exit", (code) => process.exit(code));
   });' "$@"`;
 
 function serve(lab: Lab, address: string, ...flags: string[]) {
   const command = [QUORATE, "serve", "--public=discovery.example.com", ...flags];
   const env = { ADDRESS: address, NODE: process.execPath };
-  return lab.start("service", "unshare", ["--net", "sh", "-c", SETUP, "sh", ...command], { env });
+  return lab.start(
+    "service",
+    "unshare",
+    ["--net", "--pid", "--kill-child", "--mount-proc", "sh", "-c", SETUP, "sh", ...command],
+    { env },
+  );
 }
 
 test.for([
