@@ -22,6 +22,7 @@ import { firstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
+import type { ConsoleOptions, HttpServices } from "./http/services.ts";
 import { logPublicNotices } from "./public-notices.ts";
 import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
 import { EventLog } from "./service/event-log.ts";
@@ -53,7 +54,11 @@ interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery"
  * Starts everything, or nothing.
  * @throws EnvironmentError for a folder, file, port or certificate that cannot be used.
  */
-export async function startServing(options: ServeOptions, logger: Logger): Promise<RunningService> {
+export async function startServing(
+  options: ServeOptions,
+  logger: Logger,
+  consoleOptions: ConsoleOptions = {},
+): Promise<RunningService> {
   const closers: (() => Promise<void>)[] = [];
   const close = async (): Promise<void> => {
     for (const closer of closers.toReversed()) await closer();
@@ -88,7 +93,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
 
     const dns = options.listenDns.length === 0 ? undefined : await startDns(core);
     if (dns !== undefined) closers.push(() => dns.close());
-    const http = await startHttpAndGrpc(core, dns);
+    const http = await startHttpAndGrpc(core, dns, { ...consoleOptions, frontEnds: store.frontEnds });
     closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
@@ -146,7 +151,11 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
 }
 
 /** The two protocols share their ports and their limits. */
-function startHttpAndGrpc(core: Core, dns: DnsServer | undefined): Promise<HttpServer> {
+function startHttpAndGrpc(
+  core: Core,
+  dns: DnsServer | undefined,
+  forConsole: ConsoleOptions & Pick<HttpServices, "frontEnds">,
+): Promise<HttpServer> {
   const { options, tls, discovery, metrics, budget } = core;
   const { listenHttp, clientLimit } = options;
   const logger = core.logger.named("discovery/http");
@@ -166,7 +175,7 @@ function startHttpAndGrpc(core: Core, dns: DnsServer | undefined): Promise<HttpS
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
   const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit };
   return HttpServer.start({
-    app: createApp({ ...services, dns }),
+    app: createApp({ ...services, ...forConsole, dns, tls, certificate: core.certificate }),
     redirectApp: options.redirectsHttp
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,

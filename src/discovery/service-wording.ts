@@ -3,11 +3,14 @@ import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import type { SignInLink } from "./access/sign-in-link.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { firstCommand } from "./first-command.ts";
 import type { RefusalEvent, TokenEvent } from "./service/event-log.ts";
 
-export function serviceWording(options: ServeOptions): Wording {
+/** @param link Only this wording prints it, so that no field of a log line holds its code. */
+export function serviceWording(options: ServeOptions, link?: SignInLink): Wording {
+  let listening = "";
   return (msg, { token, ...others }) => {
     // The log has only a token's hash, which a newcomer would mistake for the token.
     const fields: LogFields = { "token-hash": token, ...others };
@@ -20,7 +23,14 @@ export function serviceWording(options: ServeOptions): Wording {
         // Members that start together report at the same moment, and the slower ones simply repeat their reports.
         return fields["code"] === "report_stale" ? "hidden" : { text: msg, fields };
       case MSG.serviceReady:
-        return banner(options, fields);
+        listening = textOf(fields["listen-http"]).split(",")[0] ?? "";
+        return banner(options, fields, listening, link);
+      case MSG.signedIn:
+        if (link === undefined) return { text: msg, fields };
+        return {
+          text: `A browser has signed in to the console. Each link works once, so here is the next:\n\n  ${listening}${link.path}\n`,
+          isBanner: true,
+        };
       case MSG.delegateDns: {
         const records = textOf(fields["records"]).replaceAll(",", "\n  ");
         const note = fields["note"] === undefined ? "" : `\n${textOf(fields["note"])}\n`;
@@ -44,9 +54,8 @@ export function serviceWording(options: ServeOptions): Wording {
   };
 }
 
-function banner(options: ServeOptions, fields: LogFields): Phrase {
+function banner(options: ServeOptions, fields: LogFields, listening: string, link?: SignInLink): Phrase {
   const list = (name: string): string => textOf(fields[name]).replaceAll(",", ", ");
-  const [listening = ""] = textOf(fields["listen-http"]).split(",");
   const { url, command, isWildcard } = firstCommand(options, listening);
   const { publicUrl, listenDns, etcd, data, access } = options;
   const rows = [
@@ -59,6 +68,7 @@ function banner(options: ServeOptions, fields: LogFields): Phrase {
     ...(access.generatesAdminKey
       ? [["Console", `${url}/admin, with the key in ${access.adminKeyFile}`]]
       : []),
+    ...(link === undefined ? [] : [["Console", listening + link.path]]),
     ["Docs", `${url}/docs/`],
   ];
   const lines = [

@@ -2,9 +2,12 @@
 
 import { flushCompileCache } from "node:module";
 import type { Writable } from "node:stream";
+import { SignInLink } from "#discovery/access/sign-in-link.ts";
+import { allowsSignInLink } from "#discovery/config/allows-sign-in-link.ts";
 import { ACCEPTED_FLAGS, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { serviceWording } from "#discovery/service-wording.ts";
+import { loadLate } from "#lib/load-late.ts";
 import { lineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { type Command, printHelp } from "../support/command.ts";
@@ -14,6 +17,8 @@ import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** Log lines are dropped while their reader is this far behind. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
+/** The time limit of each query with which the console checks a delegation. */
+const DNS_TIMEOUT_MS = 5000;
 
 const HELP = `quorate serve: run the discovery service
 
@@ -34,8 +39,9 @@ export const serve: Command = {
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
     if (options === undefined) return printHelp(helpText(serve));
+    const signInLink = allowsSignInLink(options, process.stderr.isTTY) ? new SignInLink() : undefined;
     const format = lineFormat(options.logFormat, process.stderr, {
-      wording: serviceWording(options),
+      wording: serviceWording(options, signInLink),
       isDebug: () => options.logLevel === "debug",
     });
     const logger = createLogger(options.logLevel, batchedWrite(process.stderr), format).named(
@@ -47,7 +53,13 @@ export const serve: Command = {
       logger.warn("received a second signal; exiting immediately", { signal: second });
       process.exit(1);
     });
-    const serving = await startServing(options, logger);
+    const serving = await startServing(options, logger, {
+      signInLink,
+      async diagnoseZone(zone) {
+        const doctor = await loadLate(() => import("#tools/doctor/diagnose-zone.ts"));
+        return doctor.diagnoseZone(zone, options.publicHost !== undefined, DNS_TIMEOUT_MS);
+      },
+    });
     const systemd = new SystemdNotifier(process.env, logger);
     await systemd.notify("READY=1");
     // Otherwise the compile cache is written only if the process exits normally.

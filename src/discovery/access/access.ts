@@ -2,6 +2,7 @@
 
 import { timingSafeEqual } from "node:crypto";
 import { existsSync } from "node:fs";
+import { LRUCache } from "lru-cache";
 import { customAlphabet } from "nanoid";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -38,6 +39,8 @@ export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 const mintKey = customAlphabet("0123456789abcdef", 48);
 
 const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
+/** Beyond this number, the session cookie that has been unused longest counts as a new attempt again. */
+const SEEN_SESSIONS_MAX = 10_000;
 
 export class Access {
   readonly newKeys: KeyFile | undefined;
@@ -45,6 +48,10 @@ export class Access {
   readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
+  readonly #seenSessions = new LRUCache<string, true>({
+    maxSize: SEEN_SESSIONS_MAX,
+    sizeCalculation: () => 1,
+  });
 
   /** @throws EnvironmentError if a key file is unreadable or invalid. */
   constructor(
@@ -81,6 +88,21 @@ export class Access {
       "this request needs an admin key",
       SEND_KEY,
     );
+  }
+
+  /**
+   * Anybody can sign a cookie with a guessed key, so a wrong signature counts like a wrong key. Repeating a cookie reveals
+   * nothing new, so a browser with a stale one is charged once, and a session in use continues while its address must wait.
+   * @param verify Must be synchronous, or concurrent guesses would all pass the limit before the first is charged.
+   * @throws RefusedError too_many_requests.
+   */
+  checkSession(from: string, cookie: string, verify: () => boolean): boolean {
+    const attempt = digestOf(`${from} ${cookie}`).toString("base64");
+    if (this.#seenSessions.get(attempt) === true) return verify();
+    const isValid = this.#limitGuess(from, () => verify() || undefined) === true;
+    this.#seenSessions.set(attempt, true);
+    if (!isValid) this.#events.keyRefused({ from }, "the console's session is not signed with an admin key");
+    return isValid;
   }
 
   /**
@@ -124,17 +146,24 @@ export class Access {
       );
   }
 
-  /** After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one. */
   #adminName({ from, key }: Credentials): string | undefined {
     if (key === undefined || this.adminKeys === undefined) return undefined;
+    return this.#limitGuess(from, () => this.adminKeys?.nameOf(key));
+  }
+
+  /**
+   * After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one.
+   * @param check Returns undefined for a wrong key.
+   */
+  #limitGuess<T>(from: string, check: () => T | undefined): T | undefined {
     const seconds = this.#wrongAdminKeys.secondsUntil(from, performance.now());
     if (seconds > 0)
       throw new RetryLaterError("too_many_requests", "too many wrong keys from your address", seconds, {
         advice: `try again in ${seconds} s`,
       });
-    const keyName = this.adminKeys.nameOf(key);
-    if (keyName === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
-    return keyName;
+    const result = check();
+    if (result === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
+    return result;
   }
 
   #authenticate(

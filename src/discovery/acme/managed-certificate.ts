@@ -90,6 +90,11 @@ export class ManagedCertificate implements ServerTls {
     return this.#issued !== undefined;
   }
 
+  /** The time of the next attempt, in ms since 1970, and the error of the last one, which is empty after a success. */
+  get renewal(): { readonly at: number; readonly error: string } {
+    return { at: Math.max(renewalTime(this.#issued), this.#retry.notBeforeMs), error: this.#retry.error };
+  }
+
   /** Every handshake fails until the first certificate arrives. */
   material(): SecureContextOptions {
     return this.#issued?.material ?? DEFAULT_PROTOCOL;

@@ -301,7 +301,12 @@ export function readServeOptions(argv: readonly string[], environment: Environme
 
 /** Whether other machines can connect to the address without TLS. */
 export function isExposed({ scheme, host }: HttpAddress): boolean {
-  return scheme === "http" && host !== "localhost" && !(isIP(host) !== 0 && isLoopbackAddress(host));
+  return scheme === "http" && !isLoopbackHost(host);
+}
+
+/** @param host A name, or an IP address without brackets. */
+export function isLoopbackHost(host: string): boolean {
+  return host === "localhost" || (isIP(host) !== 0 && isLoopbackAddress(host));
 }
 
 /** Passes the defaults of `--public` as the variables of the flags that were not set. */

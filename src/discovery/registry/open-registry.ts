@@ -5,6 +5,7 @@ import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { storeLocation } from "../config/store-flags.ts";
+import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
 import { LocalRegistry } from "./local-registry.ts";
 import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
@@ -16,12 +17,15 @@ export interface OpenedRegistry {
   /** A path or URLs, for the log. */
   readonly location: string;
   readonly metrics?: MetricRegistry;
+  /** Absent if the store has only one front end. */
+  readonly frontEnds?: FrontEnds;
   /** Lets `quorate registry backup` reach a store that this process has locked. */
   readonly serveBackups?: () => Promise<{ close(): Promise<void> }>;
 }
 
 /** @throws EnvironmentError if the store cannot be used. */
-export async function openRegistry({ etcd, data }: ServeOptions, logger: Logger): Promise<OpenedRegistry> {
+export async function openRegistry(options: ServeOptions, logger: Logger): Promise<OpenedRegistry> {
+  const { etcd, data } = options;
   if (etcd === undefined) {
     const location = join(data, REGISTRY_FILE);
     const store = await openSqliteStore(location, logger);
@@ -34,12 +38,14 @@ export async function openRegistry({ etcd, data }: ServeOptions, logger: Logger)
   }
   const { connectStore } = await import("./etcd/connect-store.ts");
   const { EtcdRegistry } = await import("./etcd/etcd-registry.ts");
+  const frontEnds = new FrontEnds(describeFrontEnd(options), logger.named("discovery/registry"));
   const registry = await EtcdRegistry.open({
     keyspace: await connectStore(etcd, logger),
     prefix: etcd.prefix,
+    frontEnds,
     logger,
   });
-  return { registry, location: storeLocation(etcd), metrics: registry.metrics };
+  return { registry, location: storeLocation(etcd), metrics: registry.metrics, frontEnds };
 }
 
 /** Takes the keys out of a backup that was put in the registry's place. Call this before anything generates new ones. */

@@ -34,6 +34,7 @@ export interface Uptime {
 }
 
 export interface Activity extends Uptime {
+  readonly lastBackupAt?: number | undefined;
   readonly hours: readonly Hour[];
   /** The time of the reading, in milliseconds since 1970. */
   readonly now: number;
@@ -142,4 +143,13 @@ export function* bucketsOf({ hours, since, outages, now }: Activity, period: Per
     yield;
   }
   return all;
+}
+
+/** The name of the record in which `quorate registry backup` leaves `{ time }`, in milliseconds since 1970. */
+export const LAST_BACKUP = "backup";
+
+/** @returns undefined for a missing or damaged record. */
+export function parseBackupTime(text = ""): number | undefined {
+  const time = parseJsonObject(text)?.["time"];
+  return isAmount(time) ? time : undefined;
 }

@@ -16,6 +16,8 @@ import {
   HOUR_MS,
   HOURS_MAX,
   type Hour,
+  LAST_BACKUP,
+  parseBackupTime,
   parseHour,
   parseUptime,
   type Uptime,
@@ -100,6 +102,7 @@ export class ActivityRecorder {
       return {
         ...addUptime(parseUptime(records.get(UPTIME)), uptime, now),
         hours: [...hours, ...this.#unsaved.values()],
+        lastBackupAt: parseBackupTime(records.get(LAST_BACKUP)),
         now,
       };
     });

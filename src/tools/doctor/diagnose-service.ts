@@ -6,9 +6,9 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
 import type { EndpointFacts } from "./ask/health.ts";
-import { askDelegation, askOutside, isService } from "./ask/outside.ts";
+import { askOutside, isService } from "./ask/outside.ts";
+import { diagnoseZone } from "./diagnose-zone.ts";
 import type { ReportSection } from "./finding.ts";
-import { judgeDelegation } from "./judge/delegation.ts";
 import { judgeOutside } from "./judge/outside.ts";
 
 /** The discovery service that the package runs on this machine. */
@@ -44,9 +44,7 @@ export async function diagnoseService(
   const facts = found.about?.public ? found : { ...found, connection: trusting(found.connection, certFile) };
   const about = facts.about ?? known;
   const zones = await Promise.all(
-    (about?.zones ?? []).map(async (zone) =>
-      judgeDelegation(await askDelegation(zone, probe.timeoutMs), about?.public === true),
-    ),
+    (about?.zones ?? []).map((zone) => diagnoseZone(zone, about?.public === true, probe.timeoutMs)),
   );
   return [judgeOutside(facts, new Date()), ...zones];
 }

@@ -34,6 +34,11 @@ export const dayOf = (date: Date): string => date.toISOString().slice(0, 10);
 export const daysUntil = (date: Date, now: Date): number =>
   Math.floor((date.getTime() - now.getTime()) / DAY_MS);
 
+/** An ACME client renews with a third of the lifetime left, which can be far less than a manual renewal needs. */
+export function isRenewalOverdue({ validFromDate, validToDate }: X509Certificate, now: Date): boolean {
+  return validToDate.getTime() - now.getTime() < (validToDate.getTime() - validFromDate.getTime()) / 4;
+}
+
 /** Checks dates, usages and names, but not the issuer. */
 export function certificateFaults(
   certificate: X509Certificate,

@@ -7,6 +7,8 @@ const [WIDTH, HEIGHT] = [120, 40];
 
 export interface Chart {
   readonly name: string;
+  /** The page with the details, to which the name links. */
+  readonly href?: string;
   /** The large figure in the caption. */
   readonly headline: string;
   /** The time span and the meaning of the headline, for screen readers, such as `in the last minutes: now 3/s`. */
@@ -38,7 +40,8 @@ export function chart(content: Chart): Markup {
   const note = content.note ?? (Number.isFinite(limit) ? `of ${format(limit)}` : `peak ${format(peak)}`);
   const heights = values.map((value = 0) => (top === 0 ? 0 : (value / top) * (HEIGHT - 2)));
   const axis = bars && html`<p aria-hidden="true">${bars.axis.map((text) => html`<span>${text}</span>`)}</p>`;
-  return html`<figure><figcaption>${name} <b>${headline}</b> ${note}</figcaption><svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} ${summary}, ${note}">${bars === undefined ? line(heights) : drawBars(content, bars, heights)}</svg>${axis}</figure>`;
+  const title = content.href === undefined ? name : html`<a href="${content.href}">${name}</a>`;
+  return html`<figure><figcaption>${title} <b>${headline}</b> ${note}</figcaption><svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} ${summary}, ${note}">${bars === undefined ? line(heights) : drawBars(content, bars, heights)}</svg>${axis}</figure>`;
 }
 
 function line(heights: readonly number[]): Markup {

@@ -13,6 +13,7 @@ import { RateLimit } from "#discovery/access/rate-limit.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
+import type { HttpServices } from "#discovery/http/services.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -39,6 +40,8 @@ export interface HarnessOptions {
   readonly tokenTtlMs?: number;
   readonly reportTtlMs?: number;
   readonly domainOf?: (cluster: Cluster) => string | undefined;
+  /** The optional services that only the console uses. */
+  readonly console?: Partial<HttpServices>;
   /** Stands in for parts of the service, to see what the HTTP side makes of them. */
   readonly wrap?: (discovery: Discovery) => Discovery;
 }
@@ -98,7 +101,11 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     polls,
   };
   const { domainOf } = options;
-  const app = createApp({ ...services, dns: domainOf && { addresses: [], recordsOf: () => [], domainOf } });
+  const app = createApp({
+    ...services,
+    ...options.console,
+    dns: domainOf && { addresses: [], recordsOf: () => [], domainOf },
+  });
   const grpcMethods = v3Methods(services);
   onTestFinished(async () => {
     polls.endAll();

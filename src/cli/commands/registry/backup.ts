@@ -14,9 +14,10 @@ import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
+import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { UsageError } from "#lib/errors.ts";
+import { messageOf, UsageError } from "#lib/errors.ts";
 import { fileChunks } from "#lib/files/file-chunks.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, formerly, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
@@ -78,9 +79,11 @@ export const backup = defineCommand({
     if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
     if (from !== "") print(await readBackups(describeKind(values.secretFile, from), values, file));
     else if (to !== "") print(await storeRegistry(values, given));
-    else if (file !== undefined)
-      print(`Registry saved at ${file}: ${await saveRegistry(values, given, file)}`);
-    else
+    else if (file !== undefined) {
+      const { counts, record } = await saveRegistry(values, given, file);
+      await record();
+      print(`Registry saved at ${file}: ${counts}`);
+    } else
       throw new UsageError("missing FILE, --to or --from", {
         advice: "see `quorate registry backup --help`",
       });
@@ -127,16 +130,27 @@ async function storeRegistry(values: Values, given: ReadonlySet<string>): Promis
   try {
     const file = join(folder, REGISTRY_FILE);
     const time = Date.now();
-    const counts = await saveRegistry(values, given, file);
+    const { counts, record } = await saveRegistry(values, given, file);
     const name = await store.save({ ...NO_CLUSTER, time }, fileChunks(file), values.keep);
+    await record();
     return `Registry saved in ${store.location} as ${name}: ${counts}`;
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-/** @returns the counts, as text. */
-async function saveRegistry(values: Values, given: ReadonlySet<string>, file: string): Promise<string> {
+interface SavedRegistry {
+  readonly counts: string;
+  /** Tells the console about the backup. Call it once the backup is in its final place. Never rejects. */
+  readonly record: () => Promise<unknown>;
+}
+
+async function saveRegistry(
+  values: Values,
+  given: ReadonlySet<string>,
+  file: string,
+): Promise<SavedRegistry> {
+  const time = Date.now();
   const { dataDir } = values;
   const isNamed = [...given].some((name) => name in FLAGS.Registry || name in FLAGS.Store);
   const installed = isNamed ? undefined : InstalledService.find();
@@ -152,5 +166,11 @@ async function saveRegistry(values: Values, given: ReadonlySet<string>, file: st
       ? await backUpSqlite(join(folder, REGISTRY_FILE), file, INDEX_JUMP, files)
       : await copyBetween(etcd, { file, purpose: "backup" }, { isLive: true }, files);
   const keys = files.length === 0 ? "" : `, ${plural(files.length, "private key file")}`;
-  return `${plural(clusters, "token")}, ${plural(members, "member")}${keys}`;
+  const record = (): Promise<unknown> =>
+    recordBackup(etcd ?? join(folder, REGISTRY_FILE), time).catch((error: unknown) =>
+      process.stderr.write(
+        `warning: the backup is complete, but the console will not show it: ${messageOf(error)}\n`,
+      ),
+    );
+  return { counts: `${plural(clusters, "token")}, ${plural(members, "member")}${keys}`, record };
 }

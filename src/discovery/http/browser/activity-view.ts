@@ -54,6 +54,11 @@ export class ActivityView {
     this.#outages = activity.outages.filter(([from, to]) => to > this.#from && from < activity.now);
   }
 
+  /** Milliseconds since 1970. */
+  get lastBackupAt(): number | undefined {
+    return this.#activity.lastBackupAt;
+  }
+
   get #unit(): string {
     return this.#period === "day" ? "hour" : "day";
   }

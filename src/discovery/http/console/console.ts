@@ -4,26 +4,22 @@ import { Hono } from "hono";
 import { csrf } from "hono/csrf";
 import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
-import { typedKey } from "#discovery/access/key-file.ts";
 import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { extendCluster } from "#discovery/rules/extend-cluster.ts";
-import { RetryLaterError } from "#discovery/rules/refusal.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import { hasCode } from "#lib/errors.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
-import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
-import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
+import { seeOther } from "#wire/web/forms.ts";
 import { banner } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
-import { overviewPage } from "../browser/overview-page.ts";
 import { type App, type HttpContext, type HttpEnv, type HttpHandler, requestLane } from "../context.ts";
 import { plainFailure } from "../error-response.ts";
 import { keyNamesOf, pathOf } from "../key-path.ts";
 import { formOf, parametersOf, queryOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
+import { page, root } from "./layout.ts";
 import {
   attentionSection,
   type ListView,
@@ -32,26 +28,20 @@ import {
   readingBanner,
   SEARCH_LENGTH_MAX,
 } from "./list-page.ts";
-import { endSession, signedInKey, startSession } from "./session.ts";
-import { disabledPage, signInPage } from "./sign-in-page.ts";
+import { OverviewPage } from "./overview-page.ts";
+import { addSignIn } from "./sign-in.ts";
+import { disabledPage } from "./sign-in-page.ts";
 import { type CatalogQuery, FILTERS, idOf, TokenCatalog } from "./token-catalog.ts";
 import { deletePage, extendPage, missingPage, tokenPage } from "./token-page.ts";
 
 const PAGE_TOKENS = 25;
 const OVERVIEW_TOKENS = 5;
-const LINKS: readonly Link[] = [
-  ["Overview", "admin"],
-  ["Tokens", "admin/list"],
-  ["Documentation", "docs/"],
-];
-/** The pages to which a sign-in may return. */
-const PLACE = /^admin\/(?:list|token)(?:\?[!-~]{0,2000})?$/;
 
-/** Without `--admin-key`, every path gets a 403 with instructions. */
+/** Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
-  const { access, clients, discovery, logger, urls } = services;
+  const { access, discovery, logger, urls } = services;
   const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
-  const keys = access.adminKeys;
+  const keys = access.adminKeys ?? services.signInLink;
   if (keys === undefined) return app.all("*", (c) => page(c, disabledPage(root(c)), { status: 403 }));
 
   let current: TokenCatalog | undefined;
@@ -81,21 +71,19 @@ export function createConsole(services: HttpServices): App {
       origin: (origin, c) => [c.req.url, urls.baseOf(c)].some((url) => new URL(url).origin === origin),
     }),
   );
-  app.post("/admin/sign-in", signIn(services));
-  app.post("/admin/sign-out", (c) => seeOther(`${root(c)}admin`, endSession(c.req.header("origin"))));
-  app.use(async (c, next) => {
-    const keyName = await signedInKey(c, keys);
-    if (keyName === undefined)
-      return page(c, signInPage(root(c), c.req.path.slice(1) + new URL(c.req.url).search), { status: 401 });
-    c.set("caller", { from: clients.addressOf(c), keyName });
-    return next();
-  });
+  addSignIn(app, services, keys);
 
+  const overview = new OverviewPage(services);
   app.get("/admin", async (c) => {
     const query = { filter: "attention", search: "", after: "" } as const;
-    const attention = attentionSection(await listView(services, c, catalog(), query, OVERVIEW_TOKENS));
+    const view = await listView(services, c, catalog(), query, OVERVIEW_TOKENS);
+    const attention = {
+      count: view.counts.attention,
+      isComplete: catalog().isComplete,
+      section: attentionSection(view),
+    };
     const period = queryOf(c).get("period") === "month" ? "month" : "day";
-    return page(c, await overviewPage(discovery, period, attention));
+    return page(c, await overview.render(root(c), period, attention));
   });
   app.get("/admin/sign-in", (c) => seeOther(`${root(c)}admin`));
   app.get("/admin/list", async (c) =>
@@ -132,26 +120,6 @@ export function createConsole(services: HttpServices): App {
     }),
   );
   return app;
-}
-
-function signIn({ access, clients, logger }: HttpServices): HttpHandler {
-  return async (c) => {
-    const form = await formOf(c);
-    const [from, key] = [clients.addressOf(c), typedKey(form.get("key"))];
-    const place = PLACE.exec(form.get("place") ?? "")?.[0] ?? "admin";
-    const refuse = (status: number, reason: string, headers = {}): Promise<Response> =>
-      page(c, signInPage(root(c), place, reason), { status, headers });
-    try {
-      const { keyName = "" } = access.admin({ from, key });
-      logger.info("signed in to the console", { "key-name": keyName, "remote-addr": from });
-      return seeOther(root(c) + place, await startSession(c.req.header("origin"), keyName, key));
-    } catch (error) {
-      if (error instanceof RetryLaterError)
-        return refuse(429, error.message, { "Retry-After": String(error.retryAfterSeconds) });
-      if (!hasCode(error, "key_required")) throw error;
-      return refuse(401, "this is not an admin key; copy one line of the key file");
-    }
-  };
 }
 
 async function listView(
@@ -202,24 +170,4 @@ async function failure(services: HttpServices, c: HttpContext, error: Error): Pr
       : plainFailure(services, c, error);
   const { status } = response;
   return page(c, errorPage(status, (await response.text()).trim(), root(c)), { status });
-}
-
-function page(c: HttpContext, content: PageContent, more: Partial<Page> = {}): Promise<Response> {
-  // The caller is absent before the sign-in, despite the type.
-  const keyName = (c.get("caller") as HttpEnv["Variables"]["caller"] | undefined)?.keyName;
-  return pageResponse({
-    ...content,
-    root: root(c),
-    styles: ["page.css", "console.css"],
-    here: c.req.path.slice(1),
-    ...(keyName === undefined
-      ? { links: LINKS.slice(-1) }
-      : { links: LINKS, aside: signOutForm(keyName, `${root(c)}admin/sign-out`) }),
-    ...more,
-    headers: { ...FORM_HEADERS, ...more.headers },
-  });
-}
-
-function root(c: HttpContext): string {
-  return rootOf(c.req.url);
 }

@@ -2,8 +2,9 @@
  * A session is a cookie with its end and the name of an admin key, signed with that key. Every front end can therefore
  * check it, and removing the key from the file ends the session.
  */
+import { createHmac, timingSafeEqual } from "node:crypto";
 import { generateCookie, generateSignedCookie } from "hono/cookie";
-import { parse, parseSigned } from "hono/utils/cookie";
+import { parse } from "hono/utils/cookie";
 import { digestOf, type KeyFile } from "#discovery/access/key-file.ts";
 import type { HttpContext } from "../context.ts";
 
@@ -12,16 +13,31 @@ const LIFETIME_SECONDS = 12 * 3600;
 /** No session is longer. Longer cookies are ignored, because hono catches an exception for each invalid escape. */
 const COOKIE_LENGTH_MAX = 400;
 
-/** Returns the name of the key that the request's session belongs to. */
-export async function signedInKey(c: HttpContext, keys: KeyFile): Promise<string | undefined> {
+/** The keys that may sign a session. */
+export type SessionKeys = Pick<KeyFile, "digestsOf">;
+
+/** A session that has not ended. Its signature is not checked yet. */
+export interface Session {
+  readonly keyName: string;
+  /** The signed part, a dot and the signature. */
+  readonly cookie: string;
+}
+
+export function readSession(c: HttpContext): Session | undefined {
   const given = (c.req.header("cookie") ?? "").split(";");
   const cookies = given.filter((it) => it.length <= COOKIE_LENGTH_MAX && it.includes(NAME)).join(";");
-  const cookie = cookies.includes(`__Host-${NAME}=`) ? `__Host-${NAME}` : NAME;
-  const [, end, name = ""] = /^(\d+):(.+)\.[^.]+$/.exec(parse(cookies, cookie)[cookie] ?? "") ?? [];
-  if (!(Number(end) > Date.now())) return undefined;
-  for (const digest of keys.digestsOf(name))
-    if ((await parseSigned(cookies, secretOf(digest), cookie))[cookie] === `${end}:${name}`) return name;
-  return undefined;
+  const name = cookies.includes(`__Host-${NAME}=`) ? `__Host-${NAME}` : NAME;
+  const [cookie = "", end, keyName = ""] = /^(\d+):(.+)\.[^.]+$/.exec(parse(cookies, name)[name] ?? "") ?? [];
+  return Number(end) > Date.now() ? { keyName, cookie } : undefined;
+}
+
+/** hono's `parseSigned` checks the same signature, but it is asynchronous, which `Access.checkSession` does not allow. */
+export function verifySession({ keyName, cookie }: Session, keys: SessionKeys): boolean {
+  const value = cookie.slice(0, cookie.lastIndexOf("."));
+  return keys.digestsOf(keyName).some((digest) => {
+    const signature = createHmac("sha256", secretOf(digest)).update(value).digest("base64");
+    return timingSafeEqual(digestOf(cookie), digestOf(`${value}.${signature}`));
+  });
 }
 
 /** Returns the Set-Cookie value that starts a session. @param origin The Origin header of the form. */

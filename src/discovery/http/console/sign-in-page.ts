@@ -15,6 +15,14 @@ ${refusal === undefined ? html`<p class="hint">Sign in to manage this service&rs
   };
 }
 
+export function linkPage(): PageContent {
+  const title = "Admin console";
+  return {
+    title,
+    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see.</p></div>`,
+  };
+}
+
 export function disabledPage(root: string): PageContent {
   const title = "The console needs an admin key";
   return {

@@ -94,7 +94,7 @@ export class EtcdTarget implements CopyTarget {
     const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock];
     const { pairs, count } = await this.#place.range({
       ...prefixSpan(prefix),
-      limit: ignored.length + HOURS_MAX + 2,
+      limit: ignored.length + HOURS_MAX + 3,
       keysOnly: true,
     });
     if (pairs.every(({ key }) => ignored.includes(key) || key.startsWith(activity.key))) return;

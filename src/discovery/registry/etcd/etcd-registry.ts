@@ -18,6 +18,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
+import type { FrontEnds } from "../front-ends.ts";
 import type {
   ClusterPage,
   Decide,
@@ -58,6 +59,7 @@ export interface EtcdRegistryOptions {
   readonly prefix: string;
   readonly logger?: Logger;
   readonly timers?: Timers;
+  readonly frontEnds?: FrontEnds;
 }
 
 export class EtcdRegistry implements Registry {
@@ -110,6 +112,7 @@ export class EtcdRegistry implements Registry {
     prefix,
     logger = silentLogger,
     timers = SYSTEM_TIMERS,
+    frontEnds,
   }: EtcdRegistryOptions) {
     const id = nanoid(10);
     const link = new StoreLink({
@@ -123,7 +126,7 @@ export class EtcdRegistry implements Registry {
     this.#link = link;
     this.#reader = new TokenReader(link);
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
-    this.#clocks = new PeerClocks(id, link);
+    this.#clocks = new PeerClocks(id, link, frontEnds);
     this.usage = new EtcdUsage(link, this.#clocks);
     this.#writer = new TokenWriter(link, this.#reader, new TokenSwapper(id, link, this.#reader, this.#feed));
   }

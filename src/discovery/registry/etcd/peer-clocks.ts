@@ -1,9 +1,8 @@
 /** The times that the front ends announce. Deletion cannot be undone, so housekeeping follows the slowest clock. */
 import { parseJsonObject } from "#lib/json-object.ts";
+import { type FrontEnds, SILENCE_MS_MAX } from "../front-ends.ts";
 import type { StoreLink } from "./store-link.ts";
 
-/** Front ends announce their time every 30 s. One that is silent for this long no longer counts. */
-const SILENCE_MS_MAX = 100_000;
 /** Smaller differences are ignored. */
 const TOLERANCE_MS = 60_000;
 
@@ -11,9 +10,11 @@ export class PeerClocks {
   readonly #id: string;
   readonly #link: StoreLink;
   readonly #peers = new Map<string, { readonly time: number; readonly heardAt: number }>();
+  readonly #descriptions: FrontEnds | undefined;
   #hasWarned = false;
 
-  constructor(id: string, link: StoreLink) {
+  constructor(id: string, link: StoreLink, descriptions?: FrontEnds) {
+    this.#descriptions = descriptions;
     this.#id = id;
     this.#link = link;
   }
@@ -38,7 +39,7 @@ export class PeerClocks {
       );
     this.#hasWarned = aheadMs > 0;
     const key = this.#link.layout.wallClock;
-    const value = JSON.stringify({ id: this.#id, time, systemTime });
+    const value = JSON.stringify({ id: this.#id, time, systemTime, frontEnd: this.#descriptions?.own });
     const { ranges } = await this.#link.write({
       compare: [],
       success: [
@@ -52,8 +53,9 @@ export class PeerClocks {
 
   heard(value: string): void {
     const peer = parseAnnouncement(value);
-    if (peer !== undefined && peer.id !== this.#id)
-      this.#peers.set(peer.id, { time: peer.time, heardAt: this.#link.timers.now() });
+    if (peer === undefined || peer.id === this.#id) return;
+    this.#peers.set(peer.id, { time: peer.time, heardAt: this.#link.timers.now() });
+    this.#descriptions?.receive(parseJsonObject(value)?.["frontEnd"]);
   }
 
   /** @param own This front end's time, in milliseconds since 1970. */

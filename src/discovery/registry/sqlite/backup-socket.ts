@@ -4,11 +4,14 @@
  * 1. The client connects to a Unix socket. The service suspends checkpoints and sends `still`.
  * 2. The client copies the file, which now cannot change, and sends `done`.
  * 3. The service confirms with `whole` that checkpoints were suspended the entire time.
+ *
+ * Once the backup is in its final place, the client connects again and sends `saved TIME`. The service confirms with `recorded`.
  */
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
+import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { messageOf } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { SqliteStore } from "./sqlite.ts";
@@ -29,7 +32,7 @@ export function backupSocketOf(registry: string): string {
 
 /** If the socket cannot be created, this logs a warning and the service runs without online backups. */
 export async function openBackupSocket(
-  store: Pick<SqliteStore, "holdFile">,
+  store: Pick<SqliteStore, "holdFile" | "changeActivity">,
   registry: string,
   logger: Logger,
 ): Promise<BackupSocket> {
@@ -59,10 +62,17 @@ export async function openBackupSocket(
       release();
     };
     current = { socket, end };
-    socket.once("close", end).once("data", () => {
+    socket.once("close", end).once("data", (request) => {
       // The next backup may connect before this socket has closed.
       end();
-      socket.end("whole\n", () => socket.destroy());
+      const reply = (line: string): unknown => socket.end(`${line}\n`, () => socket.destroy());
+      const time = /^saved (\d{1,15})\n/.exec(String(request))?.[1];
+      if (time === undefined) reply("whole");
+      else
+        void store
+          .changeActivity(LAST_BACKUP, () => ({ time: Number(time) }))
+          .then(() => "recorded", messageOf)
+          .then(reply);
     });
     socket.write("still\n");
   });

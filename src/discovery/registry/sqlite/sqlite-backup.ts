@@ -73,7 +73,7 @@ function isSameFile(one: string, other: string): boolean {
 }
 
 /** @returns undefined if no service is running. */
-function tryConnect(path: string): Promise<Socket | undefined> {
+export function tryConnect(path: string): Promise<Socket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => resolve(socket));
     socket.on("error", (error: NodeJS.ErrnoException) => {

@@ -4,19 +4,16 @@ import { isIP } from "node:net";
 import { normalName } from "#discovery/rules/domain-name.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { lookupFailure } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import { urlTarget } from "#wire/client/dial-target.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import type { About, ServedZone } from "#wire/discovery/about.ts";
+import type { About } from "#wire/discovery/about.ts";
 import { Health } from "#wire/proto/gen/health.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { addressesOf, queryOverTcp, queryServer, resolverWithin } from "../dns-query.ts";
+import { addressesOf } from "../dns-query.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
-import type { DelegationFacts } from "../judge/delegation.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../judge/outside.ts";
-import { askZone, hasAuthority } from "./zone.ts";
 
 /** Further zones, name servers and addresses in a response are ignored. */
 const LIST_MAX = 8;
@@ -53,39 +50,6 @@ export async function askOutside(url: string, probe: ServerProbe): Promise<Outsi
   ]);
   const grpcFailure = grpc instanceof RpcError ? grpc.message : undefined;
   return { url, host, addresses, connection, health, about, metrics, grpcFailure, challenge, plainHealth };
-}
-
-/** Asks this machine's resolver, the parent zone, and each name server over both transports. */
-export async function askDelegation(zone: ServedZone, timeoutMs: number): Promise<DelegationFacts> {
-  const resolver = await resolverWithin(timeoutMs);
-  const [resolverFailure, observed] = await Promise.all([
-    resolver.resolveSoa(zone.name).then(
-      () => undefined,
-      (failure: unknown) => lookupFailure(zone.name, failure),
-    ),
-    askZone(zone.name, { names: { https: zone.name, http: zone.name }, resolver, timeoutMs }),
-  ]);
-  const delegated = observed?.name === zone.name ? observed.servers : [];
-  // The service's own servers are asked even without a delegation, so that one run also finds a closed port.
-  const own = await Promise.all(
-    zone.name_servers
-      .filter(({ name }) => delegated.every((each) => each.name !== name))
-      .map(async ({ name, addresses }) => {
-        const found = addresses.length > 0 ? addresses : await addressesOf(name);
-        return (found.length > 0 ? found.slice(0, LIST_MAX) : [""]).map((address) => ({ name, address }));
-      }),
-  );
-  const servers = await Promise.all(
-    [...delegated, ...own.flat()].map(async ({ name, address }) => {
-      const [udp = false, tcp = false] = await Promise.all(
-        (address === "" ? [] : [queryServer, queryOverTcp]).map(async (query) =>
-          hasAuthority(await query(address, zone.name, "SOA", timeoutMs)),
-        ),
-      );
-      return { name, address, udp, tcp };
-    }),
-  );
-  return { zone, observed, resolverFailure, servers };
 }
 
 /** Keeps only valid names and addresses, because the report offers them for pasting. */

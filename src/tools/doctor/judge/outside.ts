@@ -6,7 +6,7 @@ import type { HttpResponse } from "#wire/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
-import { dayOf } from "#wire/pki/certificate-faults.ts";
+import { dayOf, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { isLoopback } from "../hosts.ts";
@@ -105,9 +105,7 @@ function judgeTls(
     certificate_expired: renew,
     certificate_expires_soon: renew,
   };
-  // The service renews with a third of the lifetime left, which can be far less than a manual renewal needs.
-  const { validFromDate: from, validToDate: to } = shown.certificate;
-  const isOverdue = to.getTime() - now.getTime() < (to.getTime() - from.getTime()) / 4;
+  const isOverdue = isRenewalOverdue(shown.certificate, now);
   const found = judgeCertificate({ shown, label: url, host, usages: ["server"], trustFlag: "--cacert", now })
     .filter(({ code }) => code !== "certificate_expires_soon" || isOverdue)
     .map((each) => ({ ...each, fix: fixes[each.code] ?? each.fix }));

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { startSession } from "#discovery/http/console/session.ts";
 import { TokenCatalog } from "#discovery/http/console/token-catalog.ts";
 import type { ChangeListener, SyncListeners } from "#discovery/registry/change-listeners.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
@@ -10,6 +11,7 @@ import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { connectionFrom, form, openHarness } from "../harness.ts";
 
@@ -132,6 +134,36 @@ test("after five wrong keys an address must wait, even with the right key, and o
   expect((await signIn(KEY)).headers.get("retry-after")).toBe("12");
   expect((await signIn(KEY, "10.0.0.8")).status).toBe(303);
   vi.advanceTimersByTime(12_000);
+  expect((await signIn(KEY)).status).toBe(303);
+});
+
+async function forgeCookie(key: string, name = "ops"): Promise<string> {
+  return (await startSession(ORIGIN, name, key)).split(";")[0] ?? "";
+}
+
+test("cookies that are signed with guessed keys share the limit and the log of the sign-in", async () => {
+  const { send, signIn, cookie, logged } = await open();
+  stopClock();
+  expect((await send("list", { cookie })).status).toBe(200);
+  const forged = await Promise.all(
+    Array.from({ length: 7 }, (_, at) => forgeCookie(`guess-${at}`, at === 0 ? "nobody" : "ops")),
+  );
+  const guesses = await Promise.all(forged.map((it) => send("list", { cookie: it })));
+  expect(guesses.map(({ status }) => status)).toEqual([401, 401, 401, 401, 401, 429, 429]);
+  expect(logged.filter((line) => /key refused.*10\.0\.0\.9/.test(line))).toHaveLength(5);
+  expect((await send("list", { cookie: await forgeCookie(SECOND_KEY) })).status).toBe(429);
+  expect((await signIn(KEY)).status).toBe(429);
+  // The session that was already in use continues.
+  expect((await send("list", { cookie })).status).toBe(200);
+});
+
+test("a browser that keeps sending one stale cookie can still sign in", async () => {
+  const { send, signIn, logged } = await open();
+  stopClock();
+  const cookie = await forgeCookie("a-key-that-was-removed");
+  const tabs = await Promise.all(Array.from({ length: 20 }, () => send("list", { cookie })));
+  expect(new Set(tabs.map(({ status }) => status))).toEqual(new Set([401]));
+  expect(logged.filter((line) => line.includes("key refused"))).toHaveLength(1);
   expect((await signIn(KEY)).status).toBe(303);
 });
 

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { KeyFile } from "#discovery/access/key-file.ts";
-import { endSession, signedInKey, startSession } from "#discovery/http/console/session.ts";
+import { endSession, readSession, startSession, verifySession } from "#discovery/http/console/session.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -11,11 +11,12 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 const KEY = "admin-secret-0123456789";
 const OTHER_KEY = "other-secret-0123456789";
 
-function findName(cookie?: string): Promise<string | undefined> {
+function findName(cookie?: string): string | undefined {
   const file = join(temporaryFolder(), "admin");
   writeFileSync(file, `ops ${KEY}\nother ${OTHER_KEY}`);
   const context = { req: { header: () => cookie } } as unknown as HttpContext;
-  return signedInKey(context, new KeyFile(file, silentLogger));
+  const session = readSession(context);
+  return session && verifySession(session, new KeyFile(file, silentLogger)) ? session.keyName : undefined;
 }
 
 async function signIn(origin: string | undefined, name = "ops", key = KEY): Promise<string> {
@@ -26,19 +27,19 @@ test("a session over plain http is found among other cookies, and ends after exa
   stopClock("Date");
   const cookie = `a=b; ${await signIn("http://localhost")}; c=d`;
   vi.advanceTimersByTime(12 * 3_600_000 - 1);
-  expect(await findName(cookie)).toBe("ops");
+  expect(findName(cookie)).toBe("ops");
   vi.advanceTimersByTime(1);
-  expect(await findName(cookie)).toBeUndefined();
+  expect(findName(cookie)).toBeUndefined();
 });
 
 test("a cookie that a neighbouring host has set does not replace a secure session", async () => {
   const planted = await signIn("http://localhost", "other", OTHER_KEY);
-  expect(await findName(`${planted}; ${await signIn("https://quorate.test")}`)).toBe("ops");
+  expect(findName(`${planted}; ${await signIn("https://quorate.test")}`)).toBe("ops");
 });
 
 test("neither a missing cookie nor one that is signed with another admin's key is a session", async () => {
   const forged = await signIn("https://quorate.test", "ops", OTHER_KEY);
-  expect([await findName(), await findName(forged)]).toEqual([undefined, undefined]);
+  expect([findName(), findName(forged)]).toEqual([undefined, undefined]);
 });
 
 test.for([

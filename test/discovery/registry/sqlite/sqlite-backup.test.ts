@@ -142,6 +142,7 @@ test("the backup socket allows one backup at a time", async () => {
   let held = 0;
   const listener = await openBackupSocket(
     {
+      changeActivity: () => Promise.resolve(),
       holdFile: () => {
         held++;
         return release;

@@ -1,0 +1,133 @@
+/** Judges each part of the service for the console's first screen. */
+import type { X509Certificate } from "node:crypto";
+import { html } from "hono/html";
+import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
+import type { StorageState } from "#discovery/service/storage-limit.ts";
+import { binarySize } from "#lib/bytes/binary-size.ts";
+import { certificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
+import type { Link, Markup } from "#wire/web/page.ts";
+import type { Tone } from "#wire/web/status.ts";
+import { countText } from "../browser/activity-view.ts";
+import { agoText, dateText } from "../browser/time-text.ts";
+import type { CheckedZones } from "./zone-checks.ts";
+
+export interface Check {
+  /** The part's name, and the page with its details. */
+  readonly link: Link;
+  readonly tone: Exclude<Tone, "done">;
+  readonly summary: Markup | string;
+  /** Each says what is wrong, and what to do. */
+  readonly problems?: readonly string[];
+}
+
+/** The packaged timer runs daily, so this allows for one late run. */
+const BACKUP_AGE_MS_MAX = 2 * 86_400_000;
+const STORAGE_SHARE_MAX = 0.8;
+export const STORAGE_DETAILS = "docs/reference/public#limit-storage";
+
+/** All times in this file are in milliseconds since 1970. @param renewal Undefined without ACME. */
+export function checkCertificate(
+  certificate: X509Certificate | undefined,
+  renewal: { readonly at: number; readonly error: string } | undefined,
+  now: number,
+): Check {
+  const link: Link = ["Certificate", "docs/discovery/production#if-it-fails"];
+  const failures = renewal?.error ? [`the last order failed: ${renewal.error}`] : [];
+  if (certificate === undefined && renewal === undefined)
+    return { link, tone: "neutral", summary: "None, because the service has no https address" };
+  if (certificate === undefined)
+    return {
+      link,
+      tone: failures.length > 0 ? "bad" : "pending",
+      summary: "Not issued yet",
+      problems: failures,
+    };
+  const date = new Date(now);
+  const faults = certificateFaults(certificate, { now: date, usages: ["server"] }).filter(
+    ({ code }) => code !== "expires_soon" || isRenewalOverdue(certificate, date),
+  );
+  const fix = renewal === undefined ? "replace the certificate in --cert-file" : "see the service's log";
+  const problems = [...faults.map(({ what }) => `the certificate ${what}; ${fix}`), ...failures];
+  const isRejected = faults.some(({ code }) => code !== "expires_soon");
+  const next = renewal === undefined ? "" : html`; next renewal on ${dateText(renewal.at)}`;
+  return {
+    link,
+    tone: isRejected ? "bad" : problems.length > 0 ? "warning" : "good",
+    summary: html`Valid until ${dateText(certificate.validToDate.getTime())}${next}`,
+    problems,
+  };
+}
+
+/** @param zones A text says why there is nothing to check. */
+export function checkDelegation(
+  zones: CheckedZones | string | undefined,
+  isPublic: boolean,
+  now: number,
+): Check {
+  const link: Link = ["DNS delegation", "docs/discovery/production#delegate-dns"];
+  if (typeof zones === "string") return { link, tone: "neutral", summary: zones };
+  if (zones === undefined)
+    return { link, tone: "pending", summary: html`Asking the name servers. <a href="">Reload</a>` };
+  const findings = zones.reports.flatMap((report) => report.findings);
+  const isBroken = findings.some(({ severity }) => severity === "error");
+  // A private zone needs no delegation, so the lack of findings does not prove that it resolves.
+  const quiet = isPublic ? "good" : "neutral";
+  return {
+    link,
+    tone: isBroken ? "bad" : findings.length > 0 ? "warning" : quiet,
+    summary: html`Checked ${agoText(zones.checkedAt, now)}: ${zones.reports.map(({ seen }) => seen).join("; ")}`,
+    problems: findings.map(({ what, fix }) => `${what}; ${fix}`),
+  };
+}
+
+/** @param isExpected False for a service that somebody is only trying out. */
+export function checkBackup(lastAt: number | undefined, isExpected: boolean, now: number): Check {
+  const link: Link = ["Backup", "docs/discovery/production#back-up"];
+  const summary = lastAt === undefined ? "None recorded" : html`Last taken ${agoText(lastAt, now)}`;
+  if (lastAt !== undefined && now - lastAt <= BACKUP_AGE_MS_MAX) return { link, tone: "good", summary };
+  if (!isExpected) return { link, tone: "neutral", summary };
+  const problems = ["run `quorate registry backup` daily, for example with `quorate-backup@discovery.timer`"];
+  return { link, tone: "warning", summary, problems };
+}
+
+export function checkStorage({ limit, free, problem }: StorageState): Check {
+  const link: Link = ["Storage", STORAGE_DETAILS];
+  const summary = `${binarySize(limit - free)} of ${binarySize(limit)} used`;
+  if (problem !== undefined)
+    return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`] };
+  if (limit - free <= limit * STORAGE_SHARE_MAX) return { link, tone: "good", summary };
+  return {
+    link,
+    tone: "warning",
+    summary,
+    problems: ["the registry is nearly full; delete tokens, or raise --storage-limit"],
+  };
+}
+
+/** @param peers Undefined if the store has only one front end. */
+export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Check {
+  const link: Link = ["Front ends", "docs/discovery/high-availability#operate-it"];
+  if (peers === undefined)
+    return { link, tone: "neutral", summary: "Only this one, with the registry in SQLite" };
+  if (peers.length === 0)
+    return { link, tone: "neutral", summary: "No other front end has announced itself" };
+  const problems = peers
+    .filter(({ differences }) => differences.length > 0)
+    .map(
+      ({ name, differences }) =>
+        `the access flags of ${name} differ: ${differences.join(", ")}; give all front ends the same ones`,
+    );
+  const summary = `${peers.length + 1} running: this one, ${peers.map(({ name }) => name).join(", ")}`;
+  return { link, tone: problems.length > 0 ? "warning" : "good", summary, problems };
+}
+
+/** @param isComplete Whether the whole registry has been read. */
+export function checkClusters(count: number, isComplete: boolean): Check {
+  const link: Link = ["Clusters", "admin/list?filter=attention"];
+  if (count > 0) {
+    const summary = count === 1 ? "1 cluster needs" : `${countText(count)} clusters need`;
+    return { link, tone: "warning", summary: `${summary} attention` };
+  }
+  if (!isComplete) return { link, tone: "pending", summary: "Reading the registry" };
+  return { link, tone: "good", summary: "No cluster needs attention" };
+}

@@ -1,0 +1,116 @@
+/** The console's first screen: whether all is well, and the service's activity in the last day or month. */
+import type { X509Certificate } from "node:crypto";
+import { html } from "hono/html";
+import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
+import { servedZones } from "#discovery/config/served-zones.ts";
+import type { Period } from "#discovery/rules/activity.ts";
+import { certificatesIn } from "#wire/pki/key-pair.ts";
+import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, sentence, verdict } from "#wire/web/status.ts";
+import { ActivityView, PERIOD_NAMES } from "../browser/activity-view.ts";
+import type { HttpServices } from "../services.ts";
+import {
+  type Check,
+  checkBackup,
+  checkCertificate,
+  checkClusters,
+  checkDelegation,
+  checkFrontEnds,
+  checkStorage,
+  STORAGE_DETAILS,
+} from "./checks.ts";
+import { type CheckedZones, ZoneChecks } from "./zone-checks.ts";
+
+const TONE_NAMES = { good: "OK", pending: "Checking", warning: "Warning", bad: "Problem", neutral: "Note" };
+
+/** The clusters that need attention. */
+export interface AttentionView {
+  readonly count: number;
+  readonly isComplete: boolean;
+  readonly section: Markup | "";
+}
+
+export class OverviewPage {
+  readonly #services: HttpServices;
+  readonly #zones: ZoneChecks | undefined;
+
+  constructor(services: HttpServices) {
+    const { options, diagnoseZone, logger } = services;
+    this.#services = services;
+    this.#zones = diagnoseZone && new ZoneChecks(servedZones(options), diagnoseZone, logger);
+  }
+
+  /** Its links select the period with `?period=`. @throws EnvironmentError if the registry cannot be read. */
+  async render(root: string, period: Period, attention: AttentionView): Promise<PageContent> {
+    const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
+    const view = await ActivityView.open(discovery, period);
+    const now = discovery.systemNow();
+    const { storage } = discovery;
+    const checks = [
+      checkCertificate(this.#readCertificate(), certificate?.renewal, now),
+      checkDelegation(this.#readZones(now), options.publicHost !== undefined, now),
+      checkBackup(view.lastBackupAt, signInLink === undefined, now),
+      checkStorage(storage),
+      checkFrontEnds(frontEnds?.listPeers()),
+      checkClusters(attention.count, attention.isComplete),
+    ];
+    const tabs = Object.entries(PERIOD_NAMES).map(
+      ([it, name]) =>
+        html`<a href="?period=${it}"${it === period ? html` aria-current="page"` : ""}>Last ${name}</a>`,
+    );
+    const series = [
+      { ...view.count("created"), href: `${root}admin/list` },
+      { ...view.count("completed"), href: `${root}admin/list?filter=complete` },
+      { ...view.timeToComplete(), href: `${root}admin/list?filter=waiting` },
+      { ...view.count("refused"), href: `${root}docs/discovery/access#read-the-log` },
+      { ...view.count("queries"), href: `${root}docs/reference/metrics` },
+      { ...view.storage(storage.limit - storage.free, storage.limit), href: root + STORAGE_DETAILS },
+    ];
+    return {
+      title: "Overview",
+      main: html`${renderVerdict(checks)}
+<ul class="members checks" aria-label="Checks">${checks.map((check) => renderCheck(check, root))}</ul>
+${attention.section}
+<h2>Activity</h2>
+<nav class="views" aria-label="Period">${tabs}</nav>
+${view.charts(series)}
+${view.outages()}`,
+    };
+  }
+
+  #readCertificate(): X509Certificate | undefined {
+    const pem = this.#services.tls?.material().cert;
+    return pem === undefined ? undefined : certificatesIn("the certificate", Buffer.from(String(pem)))[0];
+  }
+
+  #readZones(now: number): CheckedZones | string | undefined {
+    const { listenDns, publicHost } = this.#services.options;
+    if (listenDns.length === 0) return "DNS is off";
+    if (publicHost === undefined && listenDns.every(({ host }) => isLoopbackHost(host)))
+      return "None needed, because DNS serves only this machine";
+    return this.#zones === undefined ? "Not checked by an embedded service" : this.#zones.read(now);
+  }
+}
+
+function renderVerdict(checks: readonly Check[]): Markup {
+  const listNames = (...tones: readonly Check["tone"][]): string =>
+    checks.flatMap(({ tone, link: [name] }) => (tones.includes(tone) ? [name] : [])).join(", ");
+  const failed = listNames("bad", "warning");
+  if (listNames("bad") !== "") return verdict("bad", "The service has a problem", `See below: ${failed}.`);
+  if (failed !== "") return verdict("warning", "Something needs attention", `See below: ${failed}.`);
+  const pending = listNames("pending");
+  if (pending !== "") return verdict("pending", "No problems so far", `Still checking: ${pending}.`);
+  return verdict("good", "All systems operational", "No check has found a problem.");
+}
+
+function renderCheck({ link, tone, summary, problems = [] }: Check, root: string): Markup {
+  const [name, path] = link;
+  return html`<li><a href="${root + path}">${name}</a><div>${summary}${problems.map((problem) => html`<p>${renderProblem(problem)}</p>`)}</div>${badge(tone, TONE_NAMES[tone])}</li>`;
+}
+
+/** Doctor puts commands and records between backticks. */
+function renderProblem(problem: string): Markup {
+  if (!problem.includes("`")) return sentence(problem);
+  const parts = problem.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).split("`");
+  return html`${parts.map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`))}.`;
+}

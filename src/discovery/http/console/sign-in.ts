@@ -1,0 +1,100 @@
+/** The routes that start and end a session, and the check of the session before all later routes. */
+import { typedKey } from "#discovery/access/key-file.ts";
+import type { SignInLink } from "#discovery/access/sign-in-link.ts";
+import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
+import { RetryLaterError } from "#discovery/rules/refusal.ts";
+import { hasCode } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
+import { seeOther } from "#wire/web/forms.ts";
+import type { App, HttpContext, HttpHandler, HttpMiddleware } from "../context.ts";
+import { formOf, queryOf } from "../parameters.ts";
+import type { HttpServices } from "../services.ts";
+import { page, root } from "./layout.ts";
+import { endSession, readSession, type SessionKeys, startSession, verifySession } from "./session.ts";
+import { disabledPage, linkPage, signInPage } from "./sign-in-page.ts";
+
+/** The pages to which a sign-in may return. */
+const PLACE = /^admin\/(?:list|token)(?:\?[!-~]{0,2000})?$/;
+
+export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): void {
+  const link = services.signInLink;
+  if (link === undefined) {
+    app.post("/admin/sign-in", signInWithKey(services));
+  } else {
+    app.use(requireDirectRequest(services));
+    app.get("/admin/sign-in", signInWithLink(services, link));
+  }
+  app.post("/admin/sign-out", (c) => seeOther(`${root(c)}admin`, endSession(c.req.header("origin"))));
+  app.use(requireSession(services, keys));
+}
+
+function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
+  return async (c) => {
+    const form = await formOf(c);
+    const from = clients.addressOf(c);
+    const key = typedKey(form.get("key"));
+    const place = PLACE.exec(form.get("place") ?? "")?.[0] ?? "admin";
+    try {
+      const { keyName = "" } = access.admin({ from, key });
+      logger.info(MSG.signedIn, { "key-name": keyName, "remote-addr": from });
+      return seeOther(root(c) + place, await startSession(c.req.header("origin"), keyName, key));
+    } catch (error) {
+      if (error instanceof RetryLaterError) return askToWait(c, place, error);
+      if (!hasCode(error, "key_required")) throw error;
+      const reason = "this is not an admin key; copy one line of the key file";
+      return page(c, signInPage(root(c), place, reason), { status: 401 });
+    }
+  };
+}
+
+/** Even a used link redirects, so that no page has the code in its address or passes it on as a referrer. */
+function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): HttpHandler {
+  return async (c) => {
+    const overview = `${root(c)}admin`;
+    if (c.req.method !== "GET" || !link.redeem(queryOf(c).get("code") ?? "")) return seeOther(overview);
+    logger.info(MSG.signedIn, { "key-name": link.keyName, "remote-addr": clients.addressOf(c) });
+    return seeOther(overview, await startSession(new URL(c.req.url).origin, link.keyName, link.key));
+  };
+}
+
+/** Another host name or a proxy's header shows that the request may come from outside, as with DNS rebinding. */
+function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
+  return (c, next) => {
+    const host = new URL(c.req.url).hostname.replaceAll(/[[\]]/g, "");
+    return clients.isLocal(c) && isLoopbackHost(host)
+      ? next()
+      : page(c, disabledPage(root(c)), { status: 403 });
+  };
+}
+
+/** Sets the context's `caller`. */
+function requireSession({ access, clients, signInLink }: HttpServices, keys: SessionKeys): HttpMiddleware {
+  const findKeyName = (c: HttpContext, from: string): string | undefined => {
+    const session = readSession(c);
+    if (session === undefined) return undefined;
+    const verify = (): boolean => verifySession(session, keys);
+    // A link's key is random, so it needs no limit.
+    const isValid = signInLink === undefined ? access.checkSession(from, session.cookie, verify) : verify();
+    return isValid ? session.keyName : undefined;
+  };
+  return (c, next) => {
+    const from = clients.addressOf(c);
+    const place = c.req.path.slice(1) + new URL(c.req.url).search;
+    let keyName: string | undefined;
+    try {
+      keyName = findKeyName(c, from);
+    } catch (error) {
+      if (error instanceof RetryLaterError) return askToWait(c, place, error);
+      throw error;
+    }
+    if (keyName === undefined)
+      return page(c, signInLink === undefined ? signInPage(root(c), place) : linkPage(), { status: 401 });
+    c.set("caller", { from, keyName });
+    return next();
+  };
+}
+
+function askToWait(c: HttpContext, place: string, error: RetryLaterError): Promise<Response> {
+  const headers = { "Retry-After": String(error.retryAfterSeconds) };
+  return page(c, signInPage(root(c), place, error.message), { status: 429, headers });
+}

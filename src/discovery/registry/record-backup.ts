@@ -1,0 +1,58 @@
+/** Leaves the time of a finished backup in the registry, where the console of every front end finds it. */
+import { createInterface } from "node:readline";
+import Database from "better-sqlite3";
+import { EnvironmentError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import type { EtcdStoreOptions } from "../config/store-flags.ts";
+import { LAST_BACKUP } from "../rules/activity.ts";
+import { connectStore } from "./etcd/connect-store.ts";
+import { Layout } from "./etcd/layout.ts";
+import { backupSocketOf } from "./sqlite/backup-socket.ts";
+import { tryConnect } from "./sqlite/sqlite-backup.ts";
+
+const TIMEOUT_MS = 30_000;
+
+/**
+ * @param registry The path of a SQLite registry, or an etcd store.
+ * @param time The start of the backup, in milliseconds since 1970.
+ */
+export async function recordBackup(registry: string | EtcdStoreOptions, time: number): Promise<void> {
+  if (typeof registry !== "string") return recordInEtcd(registry, time);
+  const service = await tryConnect(backupSocketOf(registry));
+  if (service === undefined) return recordInFile(registry, time);
+  service.setTimeout(TIMEOUT_MS, () => service.destroy(new Error("the service does not respond")));
+  try {
+    let reply = "the service stopped";
+    for await (const line of createInterface({ input: service })) {
+      if (line === "recorded") return;
+      if (line === "still") service.write(`saved ${time}\n`);
+      else reply = line === "whole" ? "the running service is older than this command; restart it" : line;
+    }
+    throw new EnvironmentError("backup_failed", reply);
+  } finally {
+    service.destroy();
+  }
+}
+
+/** Opening the file as a store would migrate it, but a backup before an upgrade must leave the schema alone. */
+function recordInFile(registry: string, time: number): void {
+  const db = new Database(registry, { fileMustExist: true });
+  try {
+    db.pragma("locking_mode = EXCLUSIVE");
+    if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'activity'").get() === undefined) return;
+    db.prepare("INSERT OR REPLACE INTO activity VALUES (?, ?)").run(LAST_BACKUP, JSON.stringify({ time }));
+  } finally {
+    db.close();
+  }
+}
+
+async function recordInEtcd(etcd: EtcdStoreOptions, time: number): Promise<void> {
+  const keyspace = await connectStore(etcd, silentLogger, "write");
+  try {
+    const key = new Layout(etcd.prefix).activity.key + LAST_BACKUP;
+    const value = JSON.stringify({ time });
+    await keyspace.txn({ compare: [], success: [{ type: "put", key, value }] }, TIMEOUT_MS);
+  } finally {
+    keyspace.close();
+  }
+}

@@ -1,0 +1,45 @@
+/** Follows the delegation of a discovery service's zone. */
+import { lookupFailure } from "#lib/resolver.ts";
+import type { ServedZone } from "#wire/discovery/about.ts";
+import { addressesOf, queryOverTcp, queryServer, resolverWithin } from "../dns-query.ts";
+import type { DelegationFacts } from "../judge/delegation.ts";
+import { askZone, hasAuthority } from "./zone.ts";
+
+/** Further addresses of a name server are ignored. */
+const ADDRESSES_MAX = 8;
+
+/** Asks this machine's resolver, the parent zone, and each name server over both transports. */
+export async function askDelegation(zone: ServedZone, timeoutMs: number): Promise<DelegationFacts> {
+  const resolver = await resolverWithin(timeoutMs);
+  const [resolverFailure, observed] = await Promise.all([
+    resolver.resolveSoa(zone.name).then(
+      () => undefined,
+      (failure: unknown) => lookupFailure(zone.name, failure),
+    ),
+    askZone(zone.name, { names: { https: zone.name, http: zone.name }, resolver, timeoutMs }),
+  ]);
+  const delegated = observed?.name === zone.name ? observed.servers : [];
+  // The service's own servers are asked even without a delegation, so that one run also finds a closed port.
+  const own = await Promise.all(
+    zone.name_servers
+      .filter(({ name }) => delegated.every((each) => each.name !== name))
+      .map(async ({ name, addresses }) => {
+        const found = addresses.length > 0 ? addresses : await addressesOf(name);
+        return (found.length > 0 ? found.slice(0, ADDRESSES_MAX) : [""]).map((address) => ({
+          name,
+          address,
+        }));
+      }),
+  );
+  const servers = await Promise.all(
+    [...delegated, ...own.flat()].map(async ({ name, address }) => {
+      const [udp = false, tcp = false] = await Promise.all(
+        (address === "" ? [] : [queryServer, queryOverTcp]).map(async (query) =>
+          hasAuthority(await query(address, zone.name, "SOA", timeoutMs)),
+        ),
+      );
+      return { name, address, udp, tcp };
+    }),
+  );
+  return { zone, observed, resolverFailure, servers };
+}

@@ -1,0 +1,102 @@
+/** The content of the console's first screen. */
+import { X509Certificate } from "node:crypto";
+import { rootCertificates } from "node:tls";
+import { expect, test, vi } from "vitest";
+import { SignInLink } from "#discovery/access/sign-in-link.ts";
+import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { checkBackup, checkCertificate, checkStorage } from "#discovery/http/console/checks.ts";
+import type { HttpServices, ZoneReport } from "#discovery/http/services.ts";
+import { describeFrontEnd, FrontEnds } from "#discovery/registry/front-ends.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import { connectionFrom, openHarness } from "../harness.ts";
+
+const DAY_MS = 86_400_000;
+const readOptions = (...flags: string[]) => readServeOptions(flags, {}) as ServeOptions;
+
+async function open(services: Partial<HttpServices> = {}) {
+  const signInLink = new SignInLink();
+  const harness = await openHarness({ storageBytesMax: 4 * 2 ** 20, console: { signInLink, ...services } });
+  const get = async (path: string, cookie = "") =>
+    harness.app.request(path, { headers: { cookie } }, connectionFrom("127.0.0.1"));
+  const cookie = (await get(signInLink.path)).headers.get("set-cookie")?.split(";")[0];
+  return { ...harness, read: async (query = "") => (await get(`/admin${query}`, cookie)).text() };
+}
+
+test.for(["day", "month"] as const)("the overview of a %s shows all six figures as links", async (period) => {
+  const { read, clock, newToken, put } = await open();
+  const path = await newToken("?size=1");
+  clock.now += 45_000;
+  await put(`${path}/a1`, "infra1=http://10.0.1.11:2380");
+  const page = await read(`?period=${period}`);
+  const figures = [...page.matchAll(/<figcaption><a href="[^"]+">(.*?)<\/a> <b>(.*?)</g)];
+  expect(figures.map((it) => `${it[1]}: ${it[2]}`)).toEqual([
+    "Tokens created: 1",
+    "Clusters completed: 1",
+    "Time to complete: 45 s",
+    "Refusals: 0",
+    "DNS queries: 0",
+    expect.stringMatching(/^Storage: [\d.]+ (?:Ki)?B$/),
+  ]);
+  expect(page).toContain("of 4 MiB");
+  expect(page).toContain("All systems operational");
+});
+
+test("the overview does not wait for name servers, and asks them at most once a minute", async () => {
+  const answer = Promise.withResolvers<ZoneReport>();
+  const diagnoseZone = vi.fn<() => Promise<ZoneReport>>(() => answer.promise);
+  const { read } = await open({ diagnoseZone, options: readOptions("--listen-dns=0.0.0.0:53") });
+  stopClock();
+  expect(await read()).toContain("Still checking: DNS delegation.");
+  await read();
+  answer.resolve({
+    seen: "zone z",
+    findings: [{ severity: "error", what: "no <NS>", fix: "add `z. IN NS`" }],
+  });
+  expect(await read()).toMatch(/The service has a problem.*No &lt;NS&gt;; add <code>z. IN NS<\/code>/s);
+  expect(diagnoseZone).toHaveBeenCalledTimes(1);
+  vi.advanceTimersByTime(60_001);
+  await read();
+  expect(diagnoseZone).toHaveBeenCalledTimes(2);
+});
+
+test("a front end with other access flags is logged once, and shown until it is corrected or silent", async () => {
+  const logged: string[] = [];
+  const own = describeFrontEnd(readOptions("--new-key=keys"));
+  const frontEnds = new FrontEnds(
+    own,
+    createLogger("warn", (line) => logged.push(line)),
+  );
+  const { read } = await open({ frontEnds });
+  stopClock();
+  const lax = { ...describeFrontEnd(readOptions()), name: "b" };
+  for (const announced of [lax, lax, undefined, { name: 1 }]) frontEnds.receive(announced);
+  expect(logged).toEqual([expect.stringContaining("--new-key is unset there and set here")]);
+  expect(await read()).toMatch(/See below: Front ends.*--new-key<\/code> is unset there/s);
+  frontEnds.receive({ ...own, name: "b" });
+  expect(await read()).toMatch(/All systems operational.*2 running/s);
+  vi.advanceTimersByTime(101_000);
+  expect(frontEnds.listPeers()).toEqual([]);
+});
+
+test("a certificate is a warning when its renewal fails or its end is near, and a problem once it has expired", () => {
+  const certificate = new X509Certificate(rootCertificates[0] ?? "");
+  const end = certificate.validToDate.getTime();
+  const judge = (daysLeft: number, error = "") =>
+    checkCertificate(certificate, { at: 0, error }, end - daysLeft * DAY_MS).tone;
+  expect([judge(60), judge(60, "port 80 is closed"), judge(5), judge(-1)]).toEqual([
+    "good",
+    "warning",
+    "warning",
+    "bad",
+  ]);
+  expect(checkCertificate(undefined, { at: 0, error: "no route" }, 0).tone).toBe("bad");
+});
+
+test("a missing or old backup and a nearly full registry are warnings", () => {
+  const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, true, 3 * DAY_MS).tone);
+  expect(backups).toEqual(["warning", "warning", "good"]);
+  const judge = (free: number, problem?: string) =>
+    checkStorage({ limit: 100, free, problem } as Parameters<typeof checkStorage>[0]).tone;
+  expect([judge(50), judge(10), judge(0, "full")]).toEqual(["good", "warning", "bad"]);
+});
