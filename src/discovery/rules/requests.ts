@@ -61,6 +61,10 @@ export interface TokenQuery {
   readonly refused?: boolean | undefined;
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
+  /** A result of `parseSearch`. */
+  readonly words?: readonly string[] | undefined;
+  /** Only SQLite keeps its tokens by age. etcd ignores this, and uses the order of its keys. */
+  readonly isNewestFirst?: boolean | undefined;
   /** The most tokens in one page. A page may have fewer although more tokens match. */
   readonly limit: number;
   /** The `next` of the previous step. */

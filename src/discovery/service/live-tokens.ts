@@ -13,6 +13,7 @@ import { dnsLabelOf } from "../rules/dns-label.ts";
 import { isHashedLabel, normalDomain, tokenOfPlainLabel } from "../rules/domain-name.ts";
 import { openRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
+import { hasWords } from "../rules/search-words.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 
 /** `index` belongs to this token. Indexes of different tokens cannot be compared. */
@@ -153,6 +154,7 @@ function matches(cluster: Cluster, query: TokenQuery, now: number): boolean {
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&
     (refused !== true || openRefusals(cluster).length > 0) &&
+    hasWords(cluster, query.words ?? []) &&
     (hash === undefined || hash === tokenHash(cluster.token))
   );
 }

@@ -104,11 +104,11 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   pass(REPORT_INTERVAL_MS);
   await Promise.all([sick.report(down(2)), young.report()]);
   await expect.poll(counts).toBe("2 healthy, 1 degraded, 0 silent");
-  await expect.poll(() => names()).toBe("sick,young,old");
+  await expect.poll(() => names("?filter=attention")).toBe("sick");
 
   pass(SILENT_AFTER_MS - REPORT_INTERVAL_MS);
   await expect.poll(counts).toBe("1 healthy, 1 degraded, 1 silent");
-  expect(await names()).toBe("sick,old,young");
+  expect(await names("?filter=attention")).toBe("sick,old");
   expect(await console("list")).toMatch(
     /Needs attention <b>2<.*m2 is unreachable, checked .*no member has reported since/s,
   );
@@ -118,7 +118,7 @@ test("the metrics, the token list and the console follow clusters that degrade, 
 
   await Promise.all([old.report(), sick.report()]);
   await expect.poll(counts).toBe("3 healthy, 0 degraded, 0 silent");
-  await expect.poll(() => names()).toBe("young,sick,old");
+  await expect.poll(() => names("?filter=attention")).toBe("");
   expect(await console("list")).toMatch(/All <b>3<.*Needs attention <b>0</s);
 });
 

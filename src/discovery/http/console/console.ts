@@ -1,5 +1,6 @@
 /** The routes of the console. Each page is a GET, and each change is a POST that redirects to a page. */
 
+import { randomBytes } from "node:crypto";
 import { Hono } from "hono";
 import { csrf } from "hono/csrf";
 import { html } from "hono/html";
@@ -19,19 +20,21 @@ import { plainFailure } from "../error-response.ts";
 import { keyNamesOf, pathOf } from "../key-path.ts";
 import { formOf, parametersOf, queryOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
+import { type Attention, AttentionScan } from "./attention-scan.ts";
 import { page, root } from "./layout.ts";
 import {
   attentionSection,
   type ListView,
   listPage,
   listPath,
-  readingBanner,
+  renderScanNotice,
   SEARCH_LENGTH_MAX,
 } from "./list-page.ts";
 import { OverviewPage } from "./overview-page.ts";
+import { FILTERS, type ListQuery, searchStore, selectAttention } from "./select-tokens.ts";
 import { addSignIn } from "./sign-in.ts";
 import { disabledPage } from "./sign-in-page.ts";
-import { type CatalogQuery, FILTERS, idOf, TokenCatalog } from "./token-catalog.ts";
+import { TokenLinks } from "./token-links.ts";
 import { deletePage, extendPage, missingPage, tokenPage } from "./token-page.ts";
 
 const PAGE_TOKENS = 25;
@@ -44,23 +47,18 @@ export function createConsole(services: HttpServices): App {
   const keys = access.adminKeys ?? services.signInLink;
   if (keys === undefined) return app.all("*", (c) => page(c, disabledPage(root(c)), { status: 403 }));
 
-  let current: TokenCatalog | undefined;
-  const catalog = (): TokenCatalog => {
-    if (current?.isClosed !== false) current = new TokenCatalog(discovery, logger);
-    return current;
-  };
+  const scan = new AttentionScan(discovery, logger);
+  // The key can leave its file during a request.
+  const getLinks = (c: HttpContext): TokenLinks =>
+    new TokenLinks(keys.digestsOf(c.get("caller").keyName ?? "")[0] ?? randomBytes(32));
   /** Finds the token that the URL names. */
   const withToken =
-    (respond: (c: HttpContext, cluster: Cluster) => Promise<Response>): HttpHandler =>
+    (respond: (c: HttpContext, cluster: Cluster, id: string) => Promise<Response>): HttpHandler =>
     async (c) => {
-      const [tokens, id] = [catalog(), queryOf(c).get("id") ?? ""];
-      const token = await tokens.tokenOf(id, requestLane(c));
-      const found = token === undefined ? undefined : await discovery.find(token);
-      if (found?.type === "live" && idOf(found.cluster) === id) return respond(c, found.cluster);
-      if (found !== undefined || tokens.isComplete) return page(c, missingPage(root(c)), { status: 404 });
-      const title = "Token not found yet";
-      const main = html`<h1>${title}</h1>${readingBanner(tokens.counts.all)}`;
-      return page(c, { title, main }, { status: 503 });
+      const links = getLinks(c);
+      const cluster = await links.find(queryOf(c).get("id") ?? "", discovery);
+      if (cluster === undefined) return page(c, missingPage(root(c)), { status: 404 });
+      return respond(c, cluster, links.createId(cluster));
     };
 
   app.onError((error, c) => failure(services, c, error));
@@ -76,10 +74,11 @@ export function createConsole(services: HttpServices): App {
   const overview = new OverviewPage(services);
   app.get("/admin", async (c) => {
     const query = { filter: "attention", search: "", after: "" } as const;
-    const view = await listView(services, c, catalog(), query, OVERVIEW_TOKENS);
+    const scanned = await scan.read();
+    const view = await listView(services, c, getLinks(c), scanned, query, OVERVIEW_TOKENS);
     const attention = {
-      count: view.counts.attention,
-      isComplete: catalog().isComplete,
+      count: scanned.count,
+      isComplete: !scanned.isReading,
       section: attentionSection(view),
     };
     const period = queryOf(c).get("period") === "month" ? "month" : "day";
@@ -87,34 +86,42 @@ export function createConsole(services: HttpServices): App {
   });
   app.get("/admin/sign-in", (c) => seeOther(`${root(c)}admin`));
   app.get("/admin/list", async (c) =>
-    page(c, listPage(await listView(services, c, catalog(), catalogQuery(queryOf(c)), PAGE_TOKENS))),
+    page(
+      c,
+      listPage(
+        await listView(services, c, getLinks(c), await scan.read(), readListQuery(queryOf(c)), PAGE_TOKENS),
+      ),
+    ),
   );
-  app.post("/admin/list", (c) => search(services, c));
+  app.post("/admin/list", (c) => search(services, c, getLinks(c)));
   app.get(
     "/admin/token",
-    withToken((c, cluster) => {
+    withToken((c, cluster, id) => {
       const notice = queryOf(c).has("extended") ? banner("good", "Token extended", html``) : "";
-      return page(c, tokenPage(cluster, root(c), notice, discovery.systemNow()));
+      return page(c, tokenPage(cluster, id, root(c), notice, discovery.systemNow()));
     }),
   );
   app.on(
     ["GET", "POST"],
     "/admin/extend",
-    withToken(async (c, cluster) => {
+    withToken(async (c, cluster, id) => {
       const given = (await parametersOf(c)).get("by") ?? "";
       const { by } = readParameters({ by: EXTENSION }, new URLSearchParams({ by: given }));
       const now = discovery.systemNow();
       if (c.req.method !== "POST")
-        return page(c, extendPage(cluster, now, root(c), given, extendCluster(cluster, by, now).expiresAt));
+        return page(
+          c,
+          extendPage(cluster, id, now, root(c), given, extendCluster(cluster, by, now).expiresAt),
+        );
       await discovery.extend(cluster.token, by, c.get("caller"));
-      return seeOther(`${root(c)}admin/token?id=${idOf(cluster)}&extended`);
+      return seeOther(`${root(c)}admin/token?id=${id}&extended`);
     }),
   );
   app.on(
     ["GET", "POST"],
     "/admin/delete",
-    withToken(async (c, cluster) => {
-      if (c.req.method !== "POST") return page(c, deletePage(cluster, discovery.systemNow(), root(c)));
+    withToken(async (c, cluster, id) => {
+      if (c.req.method !== "POST") return page(c, deletePage(cluster, id, discovery.systemNow(), root(c)));
       await discovery.retire(cluster.token, c.get("caller"));
       return seeOther(`${root(c)}admin/list?deleted`);
     }),
@@ -125,37 +132,47 @@ export function createConsole(services: HttpServices): App {
 async function listView(
   { discovery }: HttpServices,
   c: HttpContext,
-  catalog: TokenCatalog,
-  query: CatalogQuery,
+  links: TokenLinks,
+  attention: Attention,
+  query: ListQuery,
   size: number,
 ): Promise<ListView> {
   const lane = requestLane(c);
-  const { tokens, next } = await catalog.page(query, size, lane);
-  const { counts, isComplete } = catalog;
-  const found = await Promise.all(tokens.map((token) => lane.nextTurn().then(() => discovery.find(token))));
-  const clusters = found.flatMap((it) => (it.type === "live" ? [it.cluster] : []));
+  // A position that was made for another admin key leads to the first page.
+  const after = links.decrypt(query.after) ?? "";
+  const usesScan = query.filter === "attention" && query.search === "";
+  const { clusters, next } = usesScan
+    ? await selectAttention(discovery, attention, after, size, lane)
+    : await searchStore(discovery, { ...query, after }, size, lane);
+  const { clusters: all, complete } = await discovery.stats();
+  const counts = { all, attention: attention.count, waiting: all - complete, complete };
+  const now = discovery.systemNow();
   const deleted = queryOf(c).has("deleted") ? banner("good", "Token deleted", html``) : "";
-  const notice = html`${deleted}${isComplete ? "" : readingBanner(counts.all)}`;
-  return { root: root(c), query, counts, clusters, next, notice, now: discovery.systemNow() };
+  const notice = html`${deleted}${usesScan ? renderScanNotice(attention, now) : ""}`;
+  return { root: root(c), query, links, counts, clusters, next: next && links.encrypt(next), notice, now };
 }
 
 /** The search is a POST, so that a pasted token or discovery URL becomes a hash before it can reach a proxy's log. */
-async function search({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
-  const query = catalogQuery(await formOf(c));
+async function search({ discovery }: HttpServices, c: HttpContext, links: TokenLinks): Promise<Response> {
+  const query = readListQuery(await formOf(c));
   const words: string[] = [];
   // The secret of a pasted join URL must not get into the address of the results.
-  for (const word of hideUrlSecrets(query.search).match(/\S+/g) ?? []) {
+  const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];
+  for (const word of typed) {
     const [label = ""] = word.split(".");
     const path = /^https?:\/\/[^/]+\//.test(word)
       ? pathOf(word)
       : `/${word.replace(/^_etcd\//, "v2/keys/$&")}`;
     const named = isHashedLabel(label) ? await discovery.findByLabel(label) : keyNamesOf(path)?.[0];
+    // The index finds such a token at once, while a search for its hash reads the whole registry.
+    const found = named !== undefined && typed.length === 1 ? await discovery.find(named.token) : undefined;
+    if (found?.type === "live") return seeOther(`${root(c)}admin/token?id=${links.createId(found.cluster)}`);
     words.push(named === undefined ? word : tokenHash(named.token));
   }
   return seeOther(root(c) + listPath({ ...query, search: words.join(" ") }));
 }
 
-function catalogQuery(parameters: URLSearchParams): CatalogQuery {
+function readListQuery(parameters: URLSearchParams): ListQuery {
   return {
     filter: FILTERS.find((filter) => filter === parameters.get("filter")) ?? "all",
     search: (parameters.get("search") ?? "").trim().slice(0, SEARCH_LENGTH_MAX),

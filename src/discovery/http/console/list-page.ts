@@ -13,12 +13,15 @@ import { healthLabel } from "../browser/health-view.ts";
 import { agoText } from "../browser/time-text.ts";
 import { registeredCount } from "../status.ts";
 import { problemOf } from "../token-summary.ts";
-import { type CatalogQuery, FILTERS, type Filter, idOf } from "./token-catalog.ts";
+import type { Attention } from "./attention-scan.ts";
+import { FILTERS, type Filter, type ListQuery } from "./select-tokens.ts";
+import type { TokenLinks } from "./token-links.ts";
 
 export interface ListView {
   /** The relative path to the service's root. */
   readonly root: string;
-  readonly query: CatalogQuery;
+  readonly query: ListQuery;
+  readonly links: TokenLinks;
   readonly counts: Readonly<Record<Filter, number>>;
   readonly clusters: readonly Cluster[];
   /** The `after` of the next page. Undefined on the last page. */
@@ -31,10 +34,12 @@ export interface ListView {
 export const SEARCH_LENGTH_MAX = 400;
 /** The token's own page has the whole reason. */
 const REASON_LENGTH_MAX = 100;
+/** The age of a younger scan is not worth a note. */
+const SCAN_AGE_MS_MIN = 60_000;
 const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
 
 /** Returns the list's path and query, relative to the root. */
-export function listPath({ filter, search, after }: CatalogQuery): string {
+export function listPath({ filter, search, after }: ListQuery): string {
   const given = Object.entries({ filter: filter === "all" ? "" : filter, search, after });
   const query = new URLSearchParams(given.filter(([, value]) => value !== ""));
   return `admin/list${query.size === 0 ? "" : `?${query.toString()}`}`;
@@ -42,9 +47,9 @@ export function listPath({ filter, search, after }: CatalogQuery): string {
 
 export function listPage(view: ListView): PageContent {
   const { root, query, counts, clusters, next, notice } = view;
-  const href = (change: Partial<CatalogQuery>): string => root + listPath({ ...query, after: "", ...change });
+  const href = (change: Partial<ListQuery>): string => root + listPath({ ...query, after: "", ...change });
   const title = "Tokens";
-  if (counts.all === 0)
+  if (counts.all === 0 && clusters.length === 0)
     return {
       title,
       main: html`<h1>${title}</h1>${notice}<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`,
@@ -61,7 +66,7 @@ export function listPage(view: ListView): PageContent {
   const main = html`<h1>${title}</h1>${notice}
 <form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
 <nav class="views" aria-label="Filters">${FILTERS.map(tab)}</nav>
-${clusters.length === 0 ? html`<p class="empty">${nothing}</p>` : tableOf(view)}
+${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing : "Nothing was found in this part of the registry. The next page continues."}</p>` : tableOf(view)}
 <p class="pager">${query.after === "" ? "" : html`<a href="${href({})}">First page</a>`}${next === undefined ? "" : html`<a rel="next" href="${href({ after: next })}">Next page</a>`}</p>`;
   return { title, main };
 }
@@ -74,10 +79,19 @@ export function attentionSection(view: ListView): Markup | "" {
   return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${tableOf(view)}${next === undefined ? "" : more}</section>`;
 }
 
-/** Appears until the catalog has read the whole registry. */
-export function readingBanner(read: number): Markup {
-  const text = html`${countText(read)} tokens have been read, so some are still missing. <a href="">Reload</a>`;
-  return banner("pending", "Reading the registry", text);
+/** Says how far the scan of a large registry can be trusted. It is empty for a current and whole result. */
+export function renderScanNotice({ tokens, count, isReading, readAt }: Attention, now: number): Markup | "" {
+  if (isReading) {
+    const text = html`Some clusters that need attention may still be missing. <a href="">Reload</a>`;
+    return banner("pending", "Reading the registry", text);
+  }
+  const notes = [
+    ...(now - readAt < SCAN_AGE_MS_MIN ? [] : [html`The registry was read ${agoText(readAt, now)}. `]),
+    ...(count === tokens.length
+      ? []
+      : [html`Only the ${countText(tokens.length)} most urgent clusters are listed; search to find others.`]),
+  ];
+  return notes.length === 0 ? "" : html`<p class="hint">${notes}</p>`;
 }
 
 export function statusBadge(cluster: Cluster, now: number): Markup {
@@ -95,7 +109,7 @@ function tableOf(view: ListView): Markup {
   return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => rowOf(cluster, view))}</tbody></table>`;
 }
 
-function rowOf(cluster: Cluster, { root, now }: ListView): Markup {
+function rowOf(cluster: Cluster, { root, now, links }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
   const [hash, name] = [tokenHash(cluster.token), label ?? domain];
   const reason = truncate(problemOf(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
@@ -104,5 +118,5 @@ function rowOf(cluster: Cluster, { root, now }: ListView): Markup {
     checkedAt === undefined || state === "silent"
       ? ""
       : html`${reason && ", "}checked ${agoText(checkedAt, now)}`;
-  return html`<tr><td><a href="${root}admin/token?id=${idOf(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${statusBadge(cluster, now)}<small>${printable(reason)}${age}</small></td><td>${registeredCount(cluster)} of ${wantedSizeOf(cluster)}</td><td>${agoText(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${statusBadge(cluster, now)}<small>${printable(reason)}${age}</small></td><td>${registeredCount(cluster)} of ${wantedSizeOf(cluster)}</td><td>${agoText(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
 }

@@ -16,7 +16,6 @@ import { discoveryUrlOf } from "../key-path.ts";
 import { summarizeMembers } from "../status.ts";
 import { problemOf } from "../token-summary.ts";
 import { listPath, statusBadge } from "./list-page.ts";
-import { idOf } from "./token-catalog.ts";
 
 const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1 year" };
 /** The cluster's own page lists more members. */
@@ -24,14 +23,17 @@ const MEMBERS_MAX = 9;
 const URLS_LENGTH_MAX = 200;
 
 /** @param now Milliseconds since 1970. */
-export function tokenPage(cluster: Cluster, root: string, notice: Markup | "", now: number): PageContent {
+export function tokenPage(
+  cluster: Cluster,
+  id: string,
+  root: string,
+  notice: Markup | "",
+  now: number,
+): PageContent {
   const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
-  const [title, id, problem, health] = [
-    nameOf(cluster),
-    idOf(cluster),
-    problemOf(cluster, now),
-    healthOf(cluster, now),
-  ];
+  const title = nameOf(cluster);
+  const problem = problemOf(cluster, now);
+  const health = healthOf(cluster, now);
   const isOwnFault = problem?.kind === "fault" && problem.text !== health?.problems[0]?.text;
   const related = (field: string, value: string | undefined): Markup | undefined =>
     value
@@ -67,6 +69,7 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 /** @param by A duration such as `7d`. @param until The new expiry, in milliseconds since 1970. */
 export function extendPage(
   cluster: Cluster,
+  id: string,
   now: number,
   root: string,
   by: string,
@@ -74,36 +77,45 @@ export function extendPage(
 ): PageContent {
   const text = html`The token will expire on <b>${dateText(until)}</b> instead of ${dateText(cluster.expiresAt ?? until)}.`;
   const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
-  return confirmation("Extend", cluster, now, root, text, submit);
+  return confirmation("Extend", cluster, id, now, root, text, submit);
 }
 
-export function deletePage(cluster: Cluster, now: number, root: string): PageContent {
+export function deletePage(cluster: Cluster, id: string, now: number, root: string): PageContent {
   const effect = isFollowed(cluster)
     ? "The cluster keeps running, but machines can no longer join it through this token."
     : isSealed(cluster)
       ? "A cluster that has formed keeps running."
       : "Members that are still waiting will fail to start.";
   const text = html`Its discovery URL and DNS records stop working. ${effect} You cannot undo this.`;
-  return confirmation("Delete", cluster, now, root, text, html`<button class="danger">Delete token</button>`);
+  return confirmation(
+    "Delete",
+    cluster,
+    id,
+    now,
+    root,
+    text,
+    html`<button class="danger">Delete token</button>`,
+  );
 }
 
 export function missingPage(root: string): PageContent {
   const title = "Token not found";
   return {
     title,
-    main: html`${verdict("neutral", title, "It has expired or been deleted.")}<p><a class="button" href="${root}admin/list">Show all tokens</a></p>`,
+    main: html`${verdict("neutral", title, "It has expired or been deleted. A link to a custom token also works only with the admin key that made it.")}<p><a class="button" href="${root}admin/list">Show all tokens</a></p>`,
   };
 }
 
 function confirmation(
   verb: string,
   cluster: Cluster,
+  id: string,
   now: number,
   root: string,
   text: Markup,
   submit: Markup,
 ): PageContent {
-  const [title, id] = [`${verb} ${nameOf(cluster)}?`, idOf(cluster)];
+  const title = `${verb} ${nameOf(cluster)}?`;
   return {
     title,
     main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>

@@ -9,8 +9,11 @@ import type { ClusterRow } from "./sqlite-rows.ts";
 const WINDOW_ROWS = 200;
 /** The same for a walk, which loads every row and runs outside the lanes. */
 const WALK_ROWS = 50;
+/** The text of `hasWords`, without the hash and the domain, whose labels are stored in reverse. */
+const SEARCHED_FIELDS =
+  "ifnull(' label:' || label, '') || ifnull(' key:' || created_by, '') || ifnull(' from:' || created_from, '') || ' '";
 
-/** `until` is the last examined index, or undefined at the end of the table. */
+/** `after` is 0 at the start, in either direction. `until` is the last examined index, or undefined at the end of the table. */
 export type SqliteSearch = (
   after: number,
   query: Partial<TokenQuery>,
@@ -18,25 +21,44 @@ export type SqliteSearch = (
 
 export function prepareSearch(db: Database.Database): SqliteSearch {
   db.function("token_hash", (token: Token) => tokenHash(token));
+  const oldestFirst = prepareDirection(db, false);
+  const newestFirst = prepareDirection(db, true);
+  return (after, query) =>
+    query.isNewestFirst === true
+      ? newestFirst(after || Number.MAX_SAFE_INTEGER, query)
+      : oldestFirst(after, query);
+}
+
+function prepareDirection(db: Database.Database, isDescending: boolean): SqliteSearch {
+  const beyond = isDescending ? "<" : ">";
+  const upTo = isDescending ? ">=" : "<=";
+  const order = `ORDER BY created_index ${isDescending ? "DESC" : "ASC"}`;
   const windowEnd = db
     .prepare<[number, number], number>(
-      "SELECT created_index FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1 OFFSET ?",
+      `SELECT created_index FROM clusters WHERE created_index ${beyond} ? ${order} LIMIT 1 OFFSET ?`,
     )
     .pluck();
   const candidates = db.prepare<[object], ClusterRow>(
-    `SELECT * FROM clusters WHERE created_index > :after AND created_index <= :end AND gone_at IS NULL
+    `SELECT * FROM clusters WHERE created_index ${beyond} :after AND created_index ${upTo} :end AND gone_at IS NULL
        AND (:label IS NULL OR label = :label)
        AND (:createdBy IS NULL OR created_by = :createdBy)
        AND (:state IS NULL OR (:state = 'waiting') = (sealed_index IS NULL))
        AND (NOT :refused OR refusals IS NOT NULL)
        AND (:hash IS NULL OR token_hash(token) = :hash)
-     ORDER BY created_index`,
+       AND (:word IS NULL OR domain_path IS NOT NULL OR instr(lower(${SEARCHED_FIELDS}), :word)
+         OR (:word NOT GLOB '*[^0-9a-f]*' AND instr(token_hash(token), :word)))
+     ${order}`,
   );
-  return (after, { label = null, createdBy = null, state = null, hash = null, refused, limit }) => {
+  return (
+    after,
+    { label = null, createdBy = null, state = null, hash = null, refused, limit, words = [] },
+  ) => {
     const until = windowEnd.get(after, (limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
-    const end = until ?? Number.MAX_SAFE_INTEGER;
+    const end = until ?? (isDescending ? 0 : Number.MAX_SAFE_INTEGER);
+    // The longest word is likely to exclude the most rows. The caller checks the others.
+    const word = words.toSorted((a, b) => b.length - a.length)[0] ?? null;
     return {
-      rows: candidates.all({ after, end, label, createdBy, state, hash, refused: refused ? 1 : 0 }),
+      rows: candidates.all({ after, end, label, createdBy, state, hash, word, refused: refused ? 1 : 0 }),
       until,
     };
   };

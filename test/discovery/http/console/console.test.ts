@@ -3,16 +3,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
 import { startSession } from "#discovery/http/console/session.ts";
-import { TokenCatalog } from "#discovery/http/console/token-catalog.ts";
-import type { ChangeListener, SyncListeners } from "#discovery/registry/change-listeners.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { byStore } from "#test/support/test-store.ts";
 import { connectionFrom, form, openHarness } from "../harness.ts";
 
 const [KEY, SECOND_KEY] = ["admin-secret-0123456789", "other-secret-0123456789"];
@@ -199,16 +198,16 @@ test("a sign-in returns only to a page of the console", async () => {
     expect(await target(place)).toBe("../admin");
 });
 
-test("the list puts faults first, then incomplete clusters, then the newest, and follows changes", async () => {
+test("the list begins with the newest token, its attention filter with the faults, and both follow changes", async () => {
   const { create, names, text, put } = await open();
   await create("late", 1, "a", "b");
   const half = await create("half", 2, "a");
   await create("unused");
   await create("done", 1, "a");
-  expect(await names("list")).toEqual(["late", "half", "done", "unused"]);
+  expect(await names("list")).toEqual(["done", "unused", "half", "late"]);
   expect(await text("list")).toContain("waiting for 1 more member");
   expect(await names("list?filter=attention")).toEqual(["late", "half"]);
-  expect(await names("list?filter=waiting")).toEqual(["half", "unused"]);
+  expect(await names("list?filter=waiting")).toEqual(["unused", "half"]);
   expect(await names("list?filter=complete&search=D+one")).toEqual(["done"]);
   expect([await names("list?search=label:hal"), await names("list?search=label:half")]).toEqual([
     [],
@@ -216,7 +215,8 @@ test("the list puts faults first, then incomplete clusters, then the newest, and
   ]);
   await put(`${half}/b`, "b=http://10.0.0.2:2380", connectionFrom("10.0.0.2"));
   await create("refused", 3, "a", "a");
-  await expect.poll(() => names("list")).toEqual(["refused", "late", "done", "unused", "half"]);
+  await expect.poll(() => names("list")).toEqual(["refused", "done", "unused", "half", "late"]);
+  expect(await names("list?filter=attention")).toEqual(["refused", "late"]);
   expect(await text("list")).toContain("Needs attention <b>2</b>");
 });
 
@@ -225,16 +225,22 @@ test("the pages of the list show every token once", async () => {
   const labels = Array.from({ length: 50 }, (_, at) => `t${at}`);
   for (const label of labels) await create(label);
   const next = /rel="next" href="([^"]+)/.exec(await text("list"))?.[1] ?? "";
-  expect([...(await names("list")), ...(await names(next))]).toEqual(labels.toReversed());
+  const listed = [...(await names("list")), ...(await names(next))];
+  expect([listed.length, new Set(listed)]).toEqual([50, new Set(labels)]);
+  // etcd keeps its tokens by their hashes.
+  expect(listed).toEqual(
+    byStore({ sqlite: labels.toReversed(), etcd: expect.arrayContaining(labels) as string[] }),
+  );
   expect(await text(next)).not.toContain("Next page");
 });
 
-test("a search turns a token, its URL and its DNS name into the hash, and drops a secret", async () => {
-  const { create, post, text } = await open();
+test("a search opens the token that a URL or DNS name gives, turns others into the hash, and drops a secret", async () => {
+  const { create, post, text, firstId } = await open();
   const token = (await create("payments")).slice(1) as Token;
   const target = async (search: string) => (await post("list", { search })).headers.get("location");
   for (const search of [token, `${ORIGIN}/${token}#members`, `${hashedLabelOf(token)}.discovery.internal`])
-    expect(await target(search)).toBe(`../admin/list?search=${tokenHash(token)}`);
+    expect(await target(search)).toBe(`../admin/token?id=${await firstId()}`);
+  expect(await target(`pay ${token}`)).toBe(`../admin/list?search=pay+${tokenHash(token)}`);
   expect(await target(`quorate://${"5e".repeat(32)}@example.com`)).not.toContain("5e5e");
   expect(await target("_etcd/registry/x")).toContain(tokenHash("_etcd/registry/x" as Token));
   const page = await text(`list?search=${tokenHash(token)}`);
@@ -273,47 +279,68 @@ test("names and searches cannot inject markup or reverse the text of a page", as
   expect(headers.get("cache-control")).toBe("no-store");
 });
 
-test("the catalog keeps a deletion that overtakes its first reading, and closes if it may have missed one", async () => {
-  const { create, discovery } = await open();
-  for (const label of ["a", "b"]) await create(label);
-  const { clusters } = await discovery.list({ limit: 2 });
-  let subscriber: [ChangeListener, (SyncListeners | undefined)?] | undefined;
-  const catalog = new TokenCatalog(
-    {
-      systemNow: discovery.systemNow,
-      onChange: (...given) => {
-        subscriber = given;
-        return () => undefined;
-      },
-      async *all() {
-        for (const before of clusters.slice(1))
-          subscriber?.[0]({ token: before.token, before, after: undefined }, 0);
-        await nextTurn();
-        yield* clusters;
-      },
-    },
-    silentLogger,
-  );
-  const { tokens } = await catalog.page({ filter: "all", search: "", after: "" }, 9, ownLane);
-  expect(tokens).toEqual([clusters[0]?.token]);
-  subscriber?.[1]?.onReset?.();
-  expect(catalog.isClosed).toBe(true);
+test("a custom token has a page, although neither its link nor the list's positions reveal it", async () => {
+  const { discovery, text, firstId, post, clock } = await open();
+  const tokens = Array.from({ length: 26 }, (_, at) => `_etcd/registry/hush${at}` as Token);
+  await Promise.all(tokens.map((token) => discovery.createCustom(token, 3)));
+  expect(await text("list")).toMatch(/^(?!.*(?:hush|68757368)).*rel="next"/s);
+  const id = await firstId();
+  expect(await text(`token?id=${id}`)).toContain("hush");
+  expect(await text(`token?id=${id}00`)).toContain("Token not found");
+  await Promise.all(tokens.map((token) => discovery.retire(token)));
+  clock.now++;
+  await Promise.all(tokens.map((token) => discovery.createCustom(token, 3)));
+  expect((await post(`delete?id=${id}`)).status).toBe(404);
 });
 
-test("stopping the service during the catalog's first reading logs no failure", async () => {
+test("a search finds old and new tokens across many reads of the store", async () => {
+  const { create, discovery, names } = await open();
+  await create("needle-old", 2, "a");
+  await Promise.all(Array.from({ length: 450 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  await create("Needle-new");
+  expect(await names("list?search=needle")).toEqual(["Needle-new", "needle-old"]);
+  expect(await names("list?search=needle&filter=attention")).toEqual(["needle-old"]);
+});
+
+test("a visit does not wait for the scan of a large registry, which keeps only the most urgent clusters", async () => {
+  const { create, discovery } = await open();
+  const late = await create("late", 1, "a", "b");
+  for (const label of ["a", "b", "c"]) await create(label, 2, "a");
+  const gate = Promise.withResolvers<void>();
+  const all = vi.fn<typeof discovery.all>(async function* () {
+    yield* discovery.all();
+    await gate.promise;
+  });
+  const limits = { awaitedRowsMax: 1, listedMax: 1 };
+  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, limits);
+  expect(await scan.read()).toMatchObject({ isReading: true });
+  await scan.read();
+  expect(all).toHaveBeenCalledTimes(1);
+  gate.resolve();
+  await expect.poll(() => scan.read()).toMatchObject({ count: 4, tokens: [late.slice(1)] });
+});
+
+test("stopping the service during the scan of a large registry logs no failure", async () => {
   const { discovery } = await open();
   await Promise.all(Array.from({ length: 60 }, () => discovery.create({ size: 3, baseUrl: "" })));
   const logged: string[] = [];
+  const ended = Promise.withResolvers<void>();
   const all = async function* () {
-    for await (const cluster of discovery.all()) {
-      await discovery.close();
-      yield cluster;
+    try {
+      for await (const cluster of discovery.all()) {
+        await discovery.close();
+        yield cluster;
+      }
+    } finally {
+      ended.resolve();
     }
   };
-  const catalog = new TokenCatalog(
-    { all, onChange: () => () => undefined, systemNow: discovery.systemNow },
-    createLogger("debug", (line) => logged.push(line)),
-  );
-  await expect.poll(() => catalog.isClosed || catalog.isComplete).toBe(true);
+  const logger = createLogger("debug", (line) => logged.push(line));
+  await new AttentionScan({ all, systemNow: discovery.systemNow }, logger, {
+    awaitedRowsMax: 0,
+    listedMax: 1,
+  }).read();
+  await ended.promise;
+  await nextTurn();
   expect(logged).toEqual([]);
 });

@@ -38,9 +38,10 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Next page", "First page");
   await page.getByRole("searchbox").fill("no-such-label");
   await press("Search", "No token matches", "no-match");
-  await page.getByRole("searchbox").fill(payments);
+  await page.getByRole("searchbox").fill("payments");
   await press("Search", "is taken", "search");
-  await press("payments", "This cluster needs attention", "token");
+  await page.getByRole("searchbox").fill(payments);
+  await press("Search", "This cluster needs attention", "token");
   await page.getByLabel("Time to add").selectOption("30 days");
   await press("Extend…", "Extend payments?", "extend");
   await press("Extend token", "Token extended", "extended");

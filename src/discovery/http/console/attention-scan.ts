@@ -1,0 +1,111 @@
+/**
+ * Finds the clusters that need attention. No index can hold them, because a cluster falls silent without a change.
+ * Each visit reads a small registry anew. A large one is read in the background, and visits get the previous result.
+ */
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import { logFailure } from "#discovery/service/log-failure.ts";
+import type { Discovery } from "#discovery/service/service.ts";
+import { hasCode } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { problemOf } from "../token-summary.ts";
+
+export const SCAN_LIMITS = {
+  /** A visit waits until this many tokens and members have been read. A registry with more is large. */
+  awaitedRowsMax: 5000,
+  /** Less urgent clusters are only counted. */
+  listedMax: 1000,
+};
+/** After reading a large registry, the scan rests this many times as long, so that it runs a fifth of the time at most. */
+const REST_FACTOR = 4;
+
+export interface Attention {
+  /** Faults come first, then clusters that wait for members. Within each group, the newest is first. */
+  readonly tokens: readonly Token[];
+  readonly count: number;
+  /** Whether a scan is still under way, so that some clusters may be missing. */
+  readonly isReading: boolean;
+  /** The start of the scan, in milliseconds since 1970. */
+  readonly readAt: number;
+}
+
+interface Found extends Pick<Cluster, "token" | "createdAt"> {
+  readonly rank: number;
+}
+
+/** Returns 0 for a fault, 1 for a cluster that lacks members, and undefined if it needs no attention. */
+export function rankAttention(cluster: Cluster, now: number): number | undefined {
+  return { fault: 0, incomplete: 1, unused: undefined }[problemOf(cluster, now)?.kind ?? "unused"];
+}
+
+export class AttentionScan {
+  readonly #discovery: Pick<Discovery, "all" | "systemNow">;
+  readonly #logger: Logger;
+  readonly #limits: typeof SCAN_LIMITS;
+  #last: Attention | undefined;
+  /** Settles when the scan ends, or finds that the registry is large. */
+  #awaited: Promise<Attention> | undefined;
+  #nextAt = 0;
+
+  constructor(discovery: Pick<Discovery, "all" | "systemNow">, logger: Logger, limits = SCAN_LIMITS) {
+    this.#discovery = discovery;
+    this.#logger = logger;
+    this.#limits = limits;
+  }
+
+  /** @throws EnvironmentError if the registry cannot be read. */
+  read(): Promise<Attention> {
+    if (this.#awaited !== undefined) return this.#awaited;
+    if (this.#last !== undefined && performance.now() < this.#nextAt) return Promise.resolve(this.#last);
+    const { promise, resolve, reject } = Promise.withResolvers<Attention>();
+    this.#awaited = promise;
+    void this.#refresh(resolve, reject);
+    return promise;
+  }
+
+  async #refresh(resolve: (result: Attention) => void, reject: (error: unknown) => void): Promise<void> {
+    const startedAt = performance.now();
+    let isLarge = false;
+    try {
+      this.#last = await this.#scan((first) => {
+        isLarge = true;
+        resolve({ ...(this.#last ?? first), isReading: true });
+      });
+      this.#nextAt = isLarge ? performance.now() + REST_FACTOR * (performance.now() - startedAt) : 0;
+      resolve(this.#last);
+    } catch (error) {
+      if (!isLarge) reject(error);
+      else if (!hasCode(error, "stopping"))
+        logFailure(this.#logger, "reading of the tokens for the console", error);
+    } finally {
+      this.#awaited = undefined;
+    }
+  }
+
+  async #scan(onLarge: (first: Attention) => void): Promise<Attention> {
+    const { awaitedRowsMax, listedMax } = this.#limits;
+    const readAt = this.#discovery.systemNow();
+    let found: Found[] = [];
+    let count = 0;
+    let rows = 0;
+    const selectUrgent = (): Found[] =>
+      found.toSorted((a, b) => a.rank - b.rank || b.createdAt - a.createdAt).slice(0, listedMax);
+    const summarize = (): Attention => ({
+      tokens: selectUrgent().map(({ token }) => token),
+      count,
+      isReading: false,
+      readAt,
+    });
+    for await (const cluster of this.#discovery.all()) {
+      const rank = rankAttention(cluster, readAt);
+      if (rank !== undefined) {
+        count++;
+        found.push({ token: cluster.token, createdAt: cluster.createdAt, rank });
+        if (found.length === 2 * listedMax) found = selectUrgent();
+      }
+      if (rows > awaitedRowsMax) continue;
+      rows += 1 + cluster.members.length;
+      if (rows > awaitedRowsMax) onLarge(summarize());
+    }
+    return summarize();
+  }
+}

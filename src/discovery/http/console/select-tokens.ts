@@ -1,0 +1,73 @@
+/** Selects the tokens for one page of the list, in the store's own order. */
+import type { Cluster } from "#discovery/rules/cluster.ts";
+import { parseSearch } from "#discovery/rules/search-words.ts";
+import type { Discovery } from "#discovery/service/service.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
+import { type Attention, rankAttention } from "./attention-scan.ts";
+
+export const FILTERS = ["all", "attention", "waiting", "complete"] as const;
+export type Filter = (typeof FILTERS)[number];
+
+export interface ListQuery {
+  readonly filter: Filter;
+  /** See `parseSearch`. */
+  readonly search: string;
+  /** The `next` of the previous page, or an empty string. */
+  readonly after: string;
+}
+
+export interface Selection {
+  readonly clusters: readonly Cluster[];
+  /** Undefined on the last page. A page that is not full has one if its search ran out of time. */
+  readonly next: string | undefined;
+}
+
+/** A longer search shows what it has found and a link that continues, before a proxy gives up on the request. */
+const SEARCH_MS_MAX = 10_000;
+
+/** Each step of `Discovery.list` lets other requests run. @throws EnvironmentError, or RefusedError bad_cursor. */
+export async function searchStore(
+  discovery: Pick<Discovery, "list" | "systemNow">,
+  { filter, search, after }: ListQuery,
+  size: number,
+  lane: Lane,
+): Promise<Selection> {
+  const state = filter === "waiting" || filter === "complete" ? filter : undefined;
+  const query = { state, words: parseSearch(search), isNewestFirst: true };
+  const isWanted = (cluster: Cluster): boolean =>
+    filter !== "attention" || rankAttention(cluster, discovery.systemNow()) !== undefined;
+  const deadline = performance.now() + SEARCH_MS_MAX;
+  const clusters: Cluster[] = [];
+  let next = after || undefined;
+  do {
+    const step = await discovery.list({ ...query, cursor: next, limit: size - clusters.length });
+    clusters.push(...step.clusters.filter(isWanted));
+    next = step.next;
+    await lane.nextTurn();
+  } while (next !== undefined && clusters.length < size && performance.now() < deadline);
+  if (next !== undefined && clusters.length === size) {
+    const following = await discovery.list({ ...query, cursor: next, limit: 1 });
+    if (following.clusters.length === 0) next = following.next;
+  }
+  // etcd's order is that of the hashes, so this at least sorts each page.
+  return { clusters: clusters.toSorted((a, b) => b.createdAt - a.createdAt), next };
+}
+
+/** Reads each cluster again, because the scan may be old. @param after A position in the scan's list. */
+export async function selectAttention(
+  discovery: Pick<Discovery, "find" | "systemNow">,
+  { tokens }: Attention,
+  after: string,
+  size: number,
+  lane: Lane,
+): Promise<Selection> {
+  const start = Number(after) || 0;
+  const end = start + size;
+  const found = await Promise.all(
+    tokens.slice(start, end).map((token) => lane.nextTurn().then(() => discovery.find(token))),
+  );
+  const clusters = found
+    .flatMap((it) => (it.type === "live" ? [it.cluster] : []))
+    .filter((cluster) => rankAttention(cluster, discovery.systemNow()) !== undefined);
+  return { clusters, next: end < tokens.length ? String(end) : undefined };
+}

@@ -1,0 +1,68 @@
+/**
+ * Names tokens and positions in the console's URLs, which reach histories and the logs of proxies. A generated token
+ * appears as the hash that both stores index. A custom token has no such hash, and etcd's cursor can contain one, so
+ * these are encrypted for the holders of the same admin key.
+ */
+import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
+import { isHashedLabel } from "#discovery/rules/domain-name.ts";
+import type { Discovery } from "#discovery/service/service.ts";
+
+const CIPHER = "aes-256-gcm";
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+
+export class TokenLinks {
+  readonly #secret: Buffer;
+
+  /** @param secret The digest of the session's admin key. */
+  constructor(secret: Buffer) {
+    this.#secret = secret;
+  }
+
+  /** The ID includes the time of creation, so that a confirmation cannot hit a token that was created again. */
+  createId(cluster: Cluster): string {
+    const label = dnsLabelOf(cluster) ?? "";
+    return `${formatCreation(cluster)}_${isHashedLabel(label) ? label : this.encrypt(cluster.token)}`;
+  }
+
+  /** @param id A result of `createId`. @throws EnvironmentError if the registry cannot be read. */
+  async find(id: string, discovery: Pick<Discovery, "find" | "findByLabel">): Promise<Cluster | undefined> {
+    const [creation, name = ""] = id.split("_");
+    const token = isHashedLabel(name) ? (await discovery.findByLabel(name))?.token : this.decrypt(name);
+    const found = token === undefined ? undefined : await discovery.find(token as Token);
+    return found?.type === "live" && formatCreation(found.cluster) === creation ? found.cluster : undefined;
+  }
+
+  /** The nonce is derived from the text, so that a token's page keeps its URL. */
+  encrypt(text: string): string {
+    const nonce = this.#derive(`nonce ${text}`).subarray(0, NONCE_BYTES);
+    const cipher = createCipheriv(CIPHER, this.#derive("key"), nonce);
+    return Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]).toString("hex");
+  }
+
+  /** @returns undefined unless this is a result of `encrypt` with the same admin key. */
+  decrypt(hex: string): string | undefined {
+    const bytes = Buffer.from(hex, "hex");
+    if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;
+    const decipher = createDecipheriv(CIPHER, this.#derive("key"), bytes.subarray(0, NONCE_BYTES));
+    decipher.setAuthTag(bytes.subarray(-TAG_BYTES));
+    try {
+      return Buffer.concat([
+        decipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES)),
+        decipher.final(),
+      ]).toString();
+    } catch {
+      return undefined;
+    }
+  }
+
+  #derive(purpose: string): Buffer {
+    return createHmac("sha256", this.#secret).update(`quorate console link ${purpose}`).digest();
+  }
+}
+
+function formatCreation({ createdAt }: Cluster): string {
+  return Math.floor(createdAt).toString(36);
+}
