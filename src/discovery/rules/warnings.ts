@@ -4,7 +4,7 @@
  */
 
 import { plural } from "#lib/plural.ts";
-import { type Cluster, type Member, votersOf } from "./cluster.ts";
+import { type Cluster, isSealed, type Member, votersOf } from "./cluster.ts";
 import { customLabelOf, isHostLabel } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
@@ -121,8 +121,10 @@ function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const addresses = https.filter(({ urls }) =>
     urls.some((url) => url.scheme === "https" && url.reach !== "name" && url.host !== "localhost"),
   );
-  // Derived certificates have the addresses, and a cluster that reports has shown that its own work.
-  if (addresses.length > 0 && !isFollowed(cluster) && !listProtection(cluster, "peer").has("derived"))
+  // The service never sees the certificates, so this is only a reminder while members are still being set up. Otherwise
+  // a healthy cluster could never get rid of it. Derived certificates always contain the addresses.
+  const isForming = !isSealed(cluster) && !isFollowed(cluster);
+  if (addresses.length > 0 && isForming && !listProtection(cluster, "peer").has("derived"))
     warnings.push(
       `${advertise(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,
     );

@@ -77,6 +77,12 @@ describe("warnings about members", () => {
     ]);
   });
 
+  test("stop mentioning certificates once all members have registered", () => {
+    const values = [1, 2, 3].map((n) => `m${n}=https://10.0.0.${n}:2380`);
+    expect(warningsOf(clusterOf(values.slice(0, 2)))).toEqual([expect.stringContaining("peer certificate")]);
+    expect(warningsOf(clusterOf(values))).toEqual([]);
+  });
+
   test("ignore proxies", () => {
     const cluster = registered(sealed(3), request(4, { value: "M1=https://8.8.8.8:1" }));
     expect(warningsOf(cluster)).toEqual([]);
