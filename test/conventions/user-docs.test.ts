@@ -20,6 +20,10 @@ test("the index lists every page once", () => {
   expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
 });
 
+test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", () => {
+  expect(userDocs.filter((file) => read(file).includes("\n\n> **"))).toEqual([]);
+});
+
 test("the user docs name no tests but the examples", () => {
   const named = userDocs.flatMap((file) =>
     [

@@ -70,7 +70,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   };
   const pasted = [
     run(await copy(first, ">quorate node<")),
-    run(await copy(second, ">etcd up to 3.6<"), "sh"),
+    run(await copy(second, ">etcd 3.5 and older<"), "sh"),
   ];
   for (const program of pasted) await program.says(ALL_READY);
   await check(first, "quorate ctl");

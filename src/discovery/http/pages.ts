@@ -110,8 +110,8 @@ GET /health         check that registrations can be stored
 ${privateMetrics ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
 
 Start each member with one of:
-  etcd --discovery ${baseUrl}/TOKEN   (etcd up to 3.6)
-  etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and later)
+  etcd --discovery ${baseUrl}/TOKEN   (etcd 3.5 and older)
+  etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and newer)
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 

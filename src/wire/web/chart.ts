@@ -29,8 +29,8 @@ export interface Bars {
   readonly labels: readonly string[];
   /** The words below the left and the right edge. */
   readonly axis: readonly [string, string];
-  /** Shaded spans with their CSS class. The left edge is at 0, and the right edge at 1. */
-  readonly shades: readonly (readonly [from: number, to: number, style: string])[];
+  /** Shaded spans, where the left edge is 0 and the right edge 1. Time without data stays blank, because a shade would look like full bars. */
+  readonly outages: readonly (readonly [from: number, to: number])[];
 }
 
 export function chart(content: Chart): Markup {
@@ -52,11 +52,11 @@ function line(heights: readonly number[]): Markup {
 }
 
 /** Zero is a grey stub, so that it differs from a gap. The smallest other value and the shortest shade stay visible. */
-function drawBars({ values, format }: Chart, { labels, shades }: Bars, heights: readonly number[]): Markup {
+function drawBars({ values, format }: Chart, { labels, outages }: Bars, heights: readonly number[]): Markup {
   const step = WIDTH / values.length;
-  const shaded = shades.map(([from, to, style]) => {
+  const shaded = outages.map(([from, to]) => {
     const width = Math.max(0.6, (to - from) * WIDTH);
-    return html`<path class="${style}" d="M${Math.min(from * WIDTH, WIDTH - width).toFixed(1)} 0h${width.toFixed(1)}V${HEIGHT}h-${width.toFixed(1)}z"/>`;
+    return html`<path class="down" d="M${Math.min(from * WIDTH, WIDTH - width).toFixed(1)} 0h${width.toFixed(1)}V${HEIGHT}h-${width.toFixed(1)}z"/>`;
   });
   return html`${shaded}${values.map((value, at) => {
     if (value === undefined) return "";

@@ -13,6 +13,10 @@ const FOLDER = "docs/";
 const INDEX = "";
 /** A page with fewer sections has no table of contents. */
 const SECTIONS_MIN = 4;
+/** The start of a section in the index. Each section is a chapter of the navigation. */
+const CHAPTER_HEADING = /^## /m;
+/** The pages that people look things up in. All others are guides. */
+const NOT_A_GUIDE = /^(?:reference|internals)\//;
 
 const PICTURE_HEADERS = {
   // An SVG file has its own style, and is a document when it is opened directly.
@@ -97,7 +101,7 @@ function redirect(location: string): Response {
 
 /** Reads the index, where each section lists its pages. */
 function readChapters(): Chapter[] {
-  const [, ...sections] = (DOCUMENTS.get(INDEX)?.toString() ?? "").split(/^## /m);
+  const [, ...sections] = (DOCUMENTS.get(INDEX)?.toString() ?? "").split(CHAPTER_HEADING);
   return sections.map((section) => ({
     title: section.slice(0, section.indexOf("\n")),
     pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [
@@ -107,11 +111,22 @@ function readChapters(): Chapter[] {
   }));
 }
 
+/** Unfolds the guides, or only the current chapter if the reader is in the reference or the internals. */
 function navigation(current: string | undefined, folder: string): Markup {
   const link = ([text, name]: Link): Markup =>
     html`<a href="${folder + name}"${name === current ? html` aria-current="page"` : ""}>${text}</a>`;
-  const chapters = readChapters().map(({ title, pages }) => html`<b>${title}</b>${pages.map(link)}`);
-  return html`<nav class="chapters" aria-label="Documentation">${chapters}</nav>`;
+  const chapters = readChapters();
+  const here = chapters.find(({ pages }) => pages.some(([, name]) => name === current));
+  const unfolded = here === undefined || hasGuides(here) ? chapters.filter(hasGuides) : [here];
+  const folds = chapters.map(
+    (chapter) =>
+      html`<details${unfolded.includes(chapter) ? " open" : ""}><summary>${chapter.title}</summary>${chapter.pages.map(link)}</details>`,
+  );
+  return html`<nav class="chapters" aria-label="Documentation">${folds}</nav>`;
+}
+
+function hasGuides({ pages }: Chapter): boolean {
+  return pages.some(([, name]) => !NOT_A_GUIDE.test(name));
 }
 
 function missingPage(folder: string): PageContent {
@@ -122,7 +137,10 @@ function missingPage(folder: string): PageContent {
 }
 
 async function contentOf(name: string, folder: string): Promise<PageContent> {
-  const { content, parts } = await renderMarkdown(DOCUMENTS.get(name)?.toString() ?? "", (target) => {
+  const source = DOCUMENTS.get(name)?.toString() ?? "";
+  // The navigation already lists the index's chapters, so the front page shows only the introduction.
+  const [shown = ""] = name === INDEX ? source.split(CHAPTER_HEADING, 1) : [source];
+  const { content, parts } = await renderMarkdown(shown, (target) => {
     if (/^https?:/.test(target)) return target;
     const [path = "", anchor] = target.split("#");
     const file = posix.join(posix.dirname(name), path);
@@ -132,7 +150,7 @@ async function contentOf(name: string, folder: string): Promise<PageContent> {
   });
   return {
     title: parts[0]?.title ?? name,
-    main: html`${searchForm(folder)}${tableOfContents(parts)}${content}`,
+    main: html`${searchForm(folder)}${tableOfContents(parts)}${name === INDEX ? html`<div class="front">${content}</div>` : content}`,
   };
 }
 

@@ -5,6 +5,9 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import { loadMarked } from "./documents.ts";
 
+/** The first line of a quotation that GitHub shows as a callout, such as `[!WARNING]`. */
+export const CALLOUT_MARKER = /\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]\s*/;
+
 export interface Part {
   /** The anchor. A heading has GitHub's. A row's starts with a colon, so that it never takes a heading's. */
   readonly id: string;
@@ -66,6 +69,7 @@ function* parse(lexer: MarkedLexer, source: string): Steps<Outline> {
       }
     } else if (token.type === "list") section.passages.push(...token.items.map(plainText));
     else if (token.type === "code") section.passages.push(...token.text.split("\n"));
+    else if (token.type === "blockquote") section.passages.push(plainText(token).replace(CALLOUT_MARKER, ""));
     else if (token.type !== "html" && token.type !== "space") section.passages.push(plainText(token));
   }
   return { tokens, parts };

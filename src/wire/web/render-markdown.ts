@@ -3,7 +3,7 @@ import { html, raw } from "hono/html";
 import type { Tokens } from "marked";
 import { copyable } from "./copyable.ts";
 import { loadMarked } from "./documents.ts";
-import { outlineOf, type Part, plainText } from "./outline.ts";
+import { CALLOUT_MARKER, outlineOf, type Part, plainText } from "./outline.ts";
 import type { Markup } from "./page.ts";
 
 export interface RenderedMarkdown {
@@ -32,10 +32,15 @@ export async function renderMarkdown(
         const [url, alt] = [urlOf(href), escapeHtml(text)];
         return url === undefined ? alt : `<img src="${escapeHtml(url)}" alt="${alt}">`;
       },
-      code: ({ text, lang }) =>
-        textOf(
-          lang === "console" ? copyable(renderConsole(text), "Copy the commands") : copyable(text, "Copy"),
-        ),
+      blockquote(token) {
+        const body = this.parser.parse(token.tokens);
+        const marker = CALLOUT_MARKER.exec(token.text);
+        if (marker?.index !== 0) return `<blockquote>${body}</blockquote>\n`;
+        const [, name = ""] = marker;
+        const title = name.charAt(0) + name.slice(1).toLowerCase();
+        return `<div class="callout ${name.toLowerCase()}" role="note"><b>${title}</b>${body.replace(CALLOUT_MARKER, "")}</div>\n`;
+      },
+      code: (token) => textOf(renderCode(token)),
       table({ header, rows }) {
         const text = ({ tokens: inline }: Tokens.TableCell): string => this.parser.parseInline(inline);
         // A phone shows no header, so the style sheet repeats it in the cells.
@@ -55,6 +60,12 @@ export async function renderMarkdown(
     },
   });
   return { content: raw(marked.parser(tokens)), parts: [...parts.values()] };
+}
+
+/** The style sheet wraps long lines, except in `samp`, because output and diagrams are often laid out in columns. */
+function renderCode({ text, lang }: Tokens.Code): Markup {
+  if (lang === "console") return copyable(renderConsole(text), "Copy the commands");
+  return copyable(lang === "text" ? html`<samp>${text}</samp>` : text, "Copy");
 }
 
 /** Separates commands from output. The style sheet draws the prompt, and the Copy button takes only the commands. */

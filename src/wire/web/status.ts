@@ -2,7 +2,7 @@
 import { html } from "hono/html";
 import type { Markup } from "./page.ts";
 
-/** `good` means healthy. `done` marks a finished step, and says nothing about health. */
+/** `good` means healthy. `done` marks a step that has succeeded, and says nothing about health. */
 export type Tone = "good" | "done" | "pending" | "warning" | "bad" | "neutral";
 
 /** SVG paths on a grid of 24 by 24. */

@@ -53,6 +53,7 @@ test("every documentation page is reachable, and every link, anchor and picture 
   expect(names.filter((name) => !paths.includes(`/docs/${name}`))).toEqual([]);
   expect(paths).toContainEqual(expect.stringMatching(/\.png$/));
   await page.locator("header").getByRole("link", { name: "Documentation" }).click();
+  await page.locator(".chapters summary", { hasText: "Internals" }).click();
   await page.locator(".chapters").getByRole("link", { name: "Raft" }).click();
   await page.getByRole("heading", { level: 1, name: "Raft" }).waitFor();
   expect(await page.locator(".chapters [aria-current]").textContent()).toBe("Raft");
@@ -62,6 +63,7 @@ test.for([
   ["the index", ""],
   ["a guide", "discovery/tokens"],
   ["a guide with a picture and tables", "discovery/how-it-works"],
+  ["a guide with warnings", "cluster/production"],
   ["a command's reference", "reference/serve"],
   ["a search with results", "search?q=token"],
   ["a search without results", "search?q=xyzzyxyzzy"],
@@ -99,4 +101,20 @@ test("a Copy button takes a session's commands without prompts and output, and a
   );
   expect(await copy("runuser")).toContain("registry.db &&\n  rm -f registry.db-wal\nsystemctl start");
   expect(await copy("IN NS")).toMatch(/^d\.discovery\.example\.com\. IN NS \S+\n?$/);
+});
+
+/** Runs in the page, and returns the commands that are cut off or that touch their Copy button. */
+const HIDDEN_COMMANDS = `[...document.querySelectorAll("kbd")].filter((command) => {
+  const block = command.closest(".command");
+  const text = command.getBoundingClientRect();
+  const button = block.querySelector(".copy").getBoundingClientRect();
+  return text.right > block.querySelector("pre").getBoundingClientRect().right || text.top < button.bottom;
+}).map(({ textContent }) => textContent)`;
+
+test("on a desktop, long commands are shown in full and clear of the Copy button", async (context) => {
+  const page = await visit(context, `${service.url}/docs/discovery/bootstrap-etcd`, {
+    viewport: { width: 1000, height: 800 },
+  });
+  expect(await page.locator("kbd").count()).toBeGreaterThan(5);
+  expect(await page.evaluate(HIDDEN_COMMANDS)).toEqual([]);
 });

@@ -55,7 +55,8 @@ async function ask(url: string, method: string, request: Readonly<Record<string,
 test("the status page updates its revision live, and draws a chart of writes", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui`);
-  await headline(page, "Healthy: 1 of 1 member, infra1 leads");
+  await headline(page, "Healthy: 1 of 1 member");
+  await page.getByText("Leader: infra1").waitFor();
   const revision = page.locator(".pairs div", { hasText: "Revision" }).locator("dd");
   const before = Number(await revision.innerText());
   await ask(http, "kv/put", { key: btoa("k"), value: btoa("v") });
@@ -68,6 +69,7 @@ test("the status page updates its revision live, and draws a chart of writes", a
 test("the documentation is served under /ui/", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui/docs`, { javaScriptEnabled: false });
+  await page.locator(".chapters summary", { hasText: "Internals" }).click();
   await page.locator(".chapters").getByRole("link", { name: "Raft" }).click();
   await headline(page, "Raft");
   expect(page.url()).toBe(`${http}/ui/docs/internals/raft`);

@@ -35,7 +35,7 @@ test("the token page's commands start a cluster, and the page shows each registr
   await page.evaluate("window.isSameDocument = true");
   expect(await page.locator(".missing").count()).toBe(2);
 
-  await start("etcd up to 3.6");
+  await start("etcd 3.5 and older");
   await headline(page, "1 of 2 members registered");
   expect(await page.locator(".here b").allTextContents()).toEqual(["local1"]);
   await start("quorate node");
@@ -94,7 +94,7 @@ test("the pages work with the keyboard alone, and a live update keeps the focus"
   await headline(page, "0 of 1 member registered");
   await tabTo("quorate node");
   await page.keyboard.press("ArrowRight");
-  await tabTo("Copy the command for etcd up to 3.6");
+  await tabTo("Copy the command for etcd 3.5 and older");
   await service.register(await service.newToken("size=1"), "elsewhere", 1);
   await page.keyboard.press("Enter");
   await page.getByRole("status").getByText("Copied").waitFor();
@@ -153,7 +153,7 @@ test("the token page reconnects after a restart of the service, and keeps its co
 test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {
   const page = await visit(context, service.url);
   for (const [tab, command] of [
-    ["etcd up to 3.6", /^ +etcd /m],
+    ["etcd 3.5 and older", /^ +etcd /m],
     ["etcd 3.6 and newer", /quorate node .*\n +--discovery /],
   ] as const) {
     await page.goto(await service.newToken("size=3"));

@@ -59,3 +59,19 @@ test("a page is rendered once, and unknown paths share a page", async () => {
   expect([await textOf("internals/raft"), await textOf("another")]).toEqual(first);
   expect(reads).not.toHaveBeenCalled();
 });
+
+const GUIDES = ["Discovery service", "Run a cluster", "Develop", "Troubleshoot"];
+
+test.for([
+  ["", GUIDES],
+  ["reference/errors", GUIDES],
+  ["internals/raft", ["Internals"]],
+] as const)("the navigation of the page %j unfolds only %j", async ([name, chapters]) => {
+  const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
+  expect(text.match(/(?<=<details open><summary>)[^<]+/g)).toEqual(chapters);
+});
+
+test("the front page does not repeat the navigation", async () => {
+  const text = await (await documentation.respond("http://node/ui/docs/", ownLane)).text();
+  expect(text.match(/docs\/internals\/raft"/g)).toHaveLength(1);
+});

@@ -22,6 +22,12 @@ test("a table's row that defines a flag or a term gets an anchor", async () => {
 test.for([
   ["a link without a page is text", "[a](a.md) [b](b.ts)", '<p><a href="a">a</a> b</p>'],
   ["HTML is escaped", "a <b>", "<p>a &lt;b&gt;</p>"],
+  [
+    "a warning is a callout with a title",
+    "> [!WARNING]\n> **a** b",
+    '<div class="callout warning" role="note"><b>Warning</b><p><strong>a</strong> b</p>\n</div>',
+  ],
+  ["another quotation stays one", "> a [!NOTE]", "<blockquote><p>a [!NOTE]</p>\n</blockquote>"],
   ["comments are hidden", "<!-- test: $ a\n\nb -->", ""],
   ["a block's remark is hidden", "```sh not typed: root\na <b\n```", block("a &lt;b", "Copy")],
   [
@@ -32,4 +38,9 @@ test.for([
 ] as const)("in rendered Markdown, %s", async ([, source, expected]) => {
   const { content } = await renderMarkdown(source, urlOf);
   expect(String(await content).trim()).toBe(expected);
+});
+
+test("the search sees a callout's text without its marker", async () => {
+  const { parts } = await renderMarkdown("# A\n\n> [!WARNING]\n> b", urlOf);
+  expect(parts[0]?.passages).toEqual(["b"]);
 });

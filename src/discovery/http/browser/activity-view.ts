@@ -105,10 +105,7 @@ export class ActivityView {
     const bars: Bars = {
       labels,
       axis: this.#period === "day" ? ["24 h ago", "now"] : [labels[0] ?? "", "today"],
-      shades: [
-        ...(isYoung ? [[0, place(unknownUntil), "unknown"] as const] : []),
-        ...shaded.map(([from, to]) => [place(from), place(to), "down"] as const),
-      ],
+      outages: shaded.map(([from, to]) => [place(from), place(to)]),
     };
     const summary = `in the last ${PERIOD_NAMES[this.#period]}`;
     const rows = labels.map(
@@ -116,7 +113,7 @@ export class ActivityView {
         html`<tr><th scope="row">${label}${all.map(({ values, format }) => html`<td>${values[at] === undefined ? "–" : format(values[at])}`)}`,
     );
     return html`<div id="charts" class="bars">${all.map((series) => chart({ ...series, bars, summary: `${summary}: ${series.headline}` }))}</div>
-<p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span class="unknown">No data before ${dateText(this.#activity.since)}</span>` : ""}</p>
+<p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span>No data before ${dateText(this.#activity.since)}</span>` : ""}</p>
 <div class="folds"><details><summary>Show as a table</summary><div class="numbers" role="region" aria-label="The numbers of the charts" tabindex="0"><table><thead><tr><th>UTC${all.map(({ name }) => html`<th>${name}`)}<tbody>${rows.toReversed()}</table></div></details></div>`;
   }
 

@@ -28,6 +28,7 @@ import { truncate } from "#lib/truncate.ts";
 import type { HealthVerdict } from "#wire/signed/judge-health.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
+import { sortByName } from "#wire/web/sort-by-name.ts";
 import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
@@ -59,7 +60,7 @@ const PAST_REASON_LENGTH_MAX = 300;
 /** The most refusals in the banner. */
 const REFUSALS_MAX = 3;
 
-/** Green would suggest health, so registered members and complete tokens are grey. */
+/** A complete token is green because discovery has succeeded, so the page has to say that this is not a health check. */
 const HEALTH_UNKNOWN = "This service does not know whether the members are running.";
 
 export function clusterPage(view: ClusterView): PageContent {
@@ -115,7 +116,7 @@ function labelled({ label }: Cluster, detail: Markup | string): Markup | string 
 
 function currentMembersOf({ cluster }: ClusterView, health: HealthVerdict): Markup {
   const members = currentMembers(cluster);
-  const shown = fitting(members, rowTextOf);
+  const shown = sortByName(fitting(members, rowTextOf));
   const rows = shown.map(
     (member) =>
       html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${memberHealth(cluster, health, member.id)}</li>`,
@@ -179,7 +180,7 @@ function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: s
 }
 
 function membersOf({ cluster, now }: ClusterView): Markup {
-  const shown = fitting(votersOf(cluster), rowTextOf);
+  const shown = sortByName(fitting(votersOf(cluster), rowTextOf));
   const missing = cluster.size - Math.min(cluster.members.length, cluster.size);
   const empty = Math.min(missing, ROWS_MAX - shown.length);
   return html`<ol class="members">${shown.map((member) => rowOf(member, now))}${Array.from(
@@ -300,7 +301,7 @@ function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup 
   // `removeMember` refuses deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
-  const items = fitting(cluster.members, ({ name }) => name + discoveryUrl).map(
+  const items = sortByName(fitting(cluster.members, ({ name }) => name + discoveryUrl)).map(
     ({ id, name, createdIndex }) => ({
       id: `remove-${createdIndex}`,
       label: name,

@@ -93,7 +93,7 @@ export function useSection(cluster: Cluster, context: CommandContext, root: stri
   }));
   return html`<p class="hint">Check the members’ health, and store a key. Members register only their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
 ${digOf(context)}
-<p class="hint">${furtherMemberOf(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`;
+<p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`;
 }
 
 function digOf(context: CommandContext): Markup | "" {
@@ -107,8 +107,8 @@ function digOf(context: CommandContext): Markup | "" {
   return html`<p class="hint">Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${shellQuoted(srv.name)}`, "Copy the dig command")}`;
 }
 
-function furtherMemberOf({ members }: Cluster): string {
+function describeLateMember({ members }: Cluster): string {
   if (members.find(hasRegistered)?.protocol === "v3")
-    return "A further member that uses this token exits, because the cluster is full.";
-  return "A further member that uses the discovery URL becomes a proxy. quorate node forwards all requests, etcd up to 3.5 forwards only the v2 API, and etcd 3.6 exits.";
+    return "The cluster is full, so another member that uses this token exits.";
+  return "Another member that uses the discovery URL becomes a proxy. quorate node forwards all requests, while etcd 3.5 and older only forward the v2 API, and etcd 3.6 exits instead.";
 }

@@ -18,7 +18,10 @@ export function quorateCommand(isLocal: boolean): string {
   return isLocal ? `${CLONE_PATH} quorate` : "quorate";
 }
 
-/** Runs members until Ctrl-C, with their logs on the terminal and their data in a temporary directory. */
+/**
+ * Runs members until Ctrl-C, with their logs on the terminal and their data in a temporary directory.
+ * The member's command comes first and the clean-up last, because people read the script before they paste it.
+ */
 export function startTogether(
   program: string,
   flags: readonly string[],
@@ -38,12 +41,12 @@ export function startTogether(
     ].join(" "),
   );
   return `(
-  DATA=$(mktemp -d)
-  trap 'trap "" TERM; kill 0; wait; rm -rf "$DATA"' INT
   start() {
     ${continued(start, "      ")}
   }
+  DATA=$(mktemp -d)
 ${lines.join("\n")}
+  trap 'trap "" TERM; kill 0; wait; rm -rf "$DATA"' INT
   wait; rm -rf "$DATA"
 )`;
 }

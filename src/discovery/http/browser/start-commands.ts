@@ -59,7 +59,8 @@ interface Launch {
 const DECLARED_SHOWN_MAX = 7;
 
 const NODE = "quorate node";
-const IGNORED_BY_37 = "etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
+const NEWER_VERSIONS =
+  "This command also works with etcd 3.6, but etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own.";
 const NO_ETCD_NEEDED =
   "This needs no etcd. If quorate is not installed, paste it in the directory of your clone.";
 const TOGETHER =
@@ -157,9 +158,9 @@ function urlLaunches(
   const first = cluster.members.find(hasRegistered)?.protocol;
   if (first === "v3") return [v3, { ...v3, program: NODE }];
   const isV2Only = v3Name === undefined || known.length > 0;
-  const note = `${IGNORED_BY_37} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`;
+  const note = `${NEWER_VERSIONS} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`;
   return [
-    { program: "etcd up to 3.6", flags: byUrl, note },
+    { program: "etcd 3.5 and older", flags: byUrl, note },
     ...(isV2Only ? [] : [v3]),
     { program: NODE, flags: byUrl },
   ];

@@ -32,7 +32,7 @@ function verdictOf(discovery: Discovery, failure: string | undefined): Markup {
       "The service is full",
       "It refuses new tokens for now. Members can still register with existing tokens.",
     );
-  return verdict("good", "The service works", "You can create tokens, and members can register.");
+  return verdict("good", "All systems operational", "You can create tokens, and members can register.");
 }
 
 async function readFigures(discovery: Discovery): Promise<Markup> {

@@ -9,6 +9,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { type Chart, chart } from "#wire/web/chart.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
+import { sortByName } from "#wire/web/sort-by-name.ts";
 import { badge, type Tone, verdict } from "#wire/web/status.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
@@ -57,7 +58,7 @@ export function statusPage(view: StatusView): { readonly title: string; readonly
     title,
     main: html`${verdict(tone, title, detail)}
 <section id="trouble" aria-label="What to do"${steps.length === 0 ? html` hidden` : ""}>${steps.length === 0 ? "" : html`<h2>What to do</h2>${steps}`}</section>
-<section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${membersOf(node).map((member) => rowOf(member, view))}</ol></section>
+<section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${sortByName(node.members).map((member) => rowOf(member, view))}</ol></section>
 <section id="load" aria-label="Activity"><h2>Activity <span class="hint">up to the last 3 minutes</span></h2><div id="charts">
 ${recent("Database", rates.size, humanBytes, quotaBytes)}
 ${recent("Writes", rates.changes, perSecond)}
@@ -92,20 +93,21 @@ function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] 
       `The cluster rejects writes until you disarm the ${alarm} alarm.`,
     ];
   const connected = node.members.filter(({ id }) => node.isConnected(id)).length;
-  const summary = `${connected} of ${plural(node.members.length, "member")}, ${nameOf(node, node.leader)} leads`;
+  const summary = `${connected} of ${plural(node.members.length, "member")}`;
+  const leader = `Leader: ${nameOf(node, node.leader)}`;
   const spare = reachable - needed;
-  if (spare < 0) return ["bad", `Degraded: ${summary}`, reach];
+  if (spare < 0) return ["bad", `Degraded: ${summary}`, `${leader} · ${reach}`];
   if (connected < node.members.length) {
     const margin =
       spare === 0 ? "but cannot lose another member" : `and can lose ${plural(spare, "more member")}`;
-    return ["warning", `Degraded: ${summary}`, `The cluster still works, ${margin}.`];
+    return ["warning", `Degraded: ${summary}`, `${leader} · The cluster still works, ${margin}.`];
   }
   return [
     "good",
     `Healthy: ${summary}`,
     spare === 0
-      ? "A cluster of this size tolerates no failures."
-      : `The cluster can lose ${plural(spare, "member")} and keep working.`,
+      ? `${leader} · A cluster of this size tolerates no failures.`
+      : `${leader} · The cluster can lose ${plural(spare, "member")} and keep working.`,
   ];
 }
 
@@ -132,10 +134,6 @@ function adviceOf(node: NodePort): Markup {
 function nameOf(node: NodePort, id: bigint): string {
   const name = node.members.find((member) => member.id === id)?.name ?? "";
   return name === "" ? formatId(id) : name;
-}
-
-function membersOf(node: NodePort): readonly Member[] {
-  return node.members.toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
 function rowOf(member: Member, view: StatusView): Markup {

@@ -246,3 +246,10 @@ test("the page warns of loopback peer URLs, unless the service itself is reached
 test("a path that does not look like a token gets the general 404 page", async () => {
   expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });
+
+test("the page sorts the members by name, but lists latecomers in the order of their arrival", async () => {
+  const harness = await openHarness();
+  const path = await harness.newToken();
+  for (const n of [10, 2, 9, 3, 1]) await harness.put(`${path}/a${n}`, `infra${n}=http://10.0.0.${n}:2380`);
+  expect((await pageOf(harness, path)).match(/(?<=<b>infra)\d+/g)?.join(" ")).toBe("2 9 10 3 1");
+});

@@ -57,8 +57,8 @@ etcd --name $(hostname) \
 });
 
 test("the first member's protocol limits the commands offered, and a complete cluster gets none", () => {
-  expect(programs(newCluster(3))).toEqual(["etcd up to 3.6", "etcd 3.6 and newer", "quorate node"]);
-  expect(programs(registered(newCluster(3), request(1)))).toEqual(["etcd up to 3.6", "quorate node"]);
+  expect(programs(newCluster(3))).toEqual(["etcd 3.5 and older", "etcd 3.6 and newer", "quorate node"]);
+  expect(programs(registered(newCluster(3), request(1)))).toEqual(["etcd 3.5 and older", "quorate node"]);
   const v3 = registered(newCluster(3), request(1, { protocol: "v3", id: "a1" as MemberId }));
   expect(programs(v3)).toEqual(["etcd 3.6 and newer", "quorate node"]);
   expect(startCommands(v3, context)[1]?.commands[0]?.text).toContain(`--discovery-token ${TOKEN}`);
@@ -211,4 +211,8 @@ test("a shell passes any declared name and any discovery URL to the program unch
     }),
     { numRuns: 40 },
   );
+});
+
+test("the script for this machine shows the member's command before its clean-up", () => {
+  expect(localText(newCluster(3))).toMatch(/^\(\n +start\(\) \{\n.* quorate node .*start 3 .*\n +trap /s);
 });

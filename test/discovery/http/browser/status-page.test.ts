@@ -19,7 +19,7 @@ test("the status page shows totals but no token, and the home page links to it",
   const path = await harness.newToken("?size=1&label=secret-team");
   await harness.put(`${path}/a1`, "infra1=http://10.0.1.11:2380");
   const page = await statusOf(harness);
-  expect(page).toMatch(/The service works.*Tokens created <b>1<.*Clusters completed <b>1</s);
+  expect(page).toMatch(/All systems operational.*Tokens created <b>1<.*Clusters completed <b>1</s);
   expect(page).not.toMatch(new RegExp(`${path.slice(1)}|secret-team|infra1|10\\.0\\.1`));
   const home = await harness.app.request("/", { headers: { Accept: "text/html" } });
   expect(await home.text()).toContain('<a href="status">Status</a>');
@@ -64,4 +64,13 @@ test("a stopping service stores the queries of its DNS threads and the refusals 
   onTestFinished(() => registry.close());
   const hours = [...(await registry.activity()).values()].map((text) => parseHour(text)?.counts);
   expect(addCounts(hours)).toEqual({ queries: 1, created, refused: 1 });
+});
+
+test("a new service's charts leave the time before its first start blank", async () => {
+  const page = await statusOf(await openHarness());
+  expect(page).toContain("No data before");
+  const charts = page.match(/<svg[^>]* role="img".*?<\/svg>/g) ?? [];
+  // The only shape is today's stub for zero.
+  expect(charts).toHaveLength(3);
+  for (const chart of charts) expect(chart.match(/<path[^>]*? d=/g)).toEqual(['<path class="zero" d=']);
 });

@@ -80,9 +80,9 @@ test("the status page's headline reports health, unreachable members, alarms and
   const { get, node } = await serveUi();
   expect((await get("/ui/"))[2]).toContain('<section id="trouble" aria-label="What to do" hidden></section>');
   const title = async (): Promise<string> => (await get("/ui"))[1];
-  expect(await title()).toBe("Healthy: 1 of 1 member, default leads");
+  expect(await title()).toBe("Healthy: 1 of 1 member");
   node.members.push({ ...node.members[0], id: 7n, name: "two", clientUrls: ["http://two:2379"] } as never);
-  expect(await title()).toBe("Degraded: 1 of 2 members, default leads");
+  expect(await title()).toBe("Degraded: 1 of 2 members");
   const [, , alone] = await get("/ui/");
   expect(alone).toContain('<a href="http://two:2379/ui/">two</a>');
   expect(alone).toContain("reaches 1 of 2 voting members. A quorum needs 2.");

@@ -8,7 +8,7 @@ export async function tourActivity({ open, take }: Visitor): Promise<void> {
   try {
     let page = await open(service.url);
     await page.getByRole("link", { name: "Status" }).click();
-    await page.getByText("The service works").waitFor();
+    await page.getByText("All systems operational").waitFor();
     await take("status-empty");
 
     service = await service.restart(storeBusyMonth);

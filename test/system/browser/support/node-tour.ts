@@ -60,7 +60,7 @@ export async function tourNode(
 
   await page.goto(`${url}/ui/`);
   await third?.program.stop("SIGKILL");
-  await takeWhen(/Degraded: .* infra[12] leads/, "node-degraded");
+  await takeWhen(/Leader: infra[12] · The cluster still works/, "node-degraded");
   await second?.program.stop("SIGKILL");
   await takeWhen(/No leader/, "node-no-leader");
   await show("node-key-no-leader", `keys?key=${POD}&raw`);
