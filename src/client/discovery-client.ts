@@ -8,7 +8,14 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { PAGE_TOKENS_MAX, type TokenDetails, type TokenSummary } from "#wire/discovery/admin-api.ts";
+import {
+  addPurgeCounts,
+  PAGE_TOKENS_MAX,
+  type PurgeCount,
+  type StorageUse,
+  type TokenDetails,
+  type TokenSummary,
+} from "#wire/discovery/admin-api.ts";
 import {
   IDEMPOTENCY_HEADER,
   IDEMPOTENCY_KEY,
@@ -25,12 +32,19 @@ import type {
   DiscoveryClientOptions,
   DiscoveryMember,
   NewToken,
+  PurgeRequest,
   Registration,
   TokenFilters,
   WaitOptions,
 } from "./client-types.ts";
 import { excerpt } from "./http/excerpt.ts";
-import { isTokenDetails, isTokenList, isTokenStatus } from "./http/response-shapes.ts";
+import {
+  isPurgeResult,
+  isStorageUse,
+  isTokenDetails,
+  isTokenList,
+  isTokenStatus,
+} from "./http/response-shapes.ts";
 import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
 import { noStatus, requestStatus } from "./http/token-status.ts";
 import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
@@ -48,6 +62,9 @@ import { votersIn } from "./signed/next-report.ts";
 import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
 import type { RegistrationRequest } from "./v2/registration.ts";
+
+/** The service limits the length of a parameter, and this many networks always fit. */
+const PURGE_NETWORKS_MAX = 100;
 
 /**
  * A client of a discovery service. It keeps no connection open, so it needs no closing.
@@ -203,6 +220,44 @@ export class DiscoveryClient {
     return undefined;
   }
 
+  /** Returns the networks that use the most storage or were rejected most often. It needs an admin key. */
+  async showStorage(limit = 100, { signal }: CallOptions = {}): Promise<StorageUse> {
+    const response = await send(
+      { ...this.#service, signal },
+      { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
+    );
+    return this.#adminResult(response, isStorageUse);
+  }
+
+  /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
+  async purge(request: PurgeRequest, { signal }: CallOptions = {}): Promise<PurgeCount[]> {
+    const { networks, olderThanMs, newerThanMs, includeProtected, ...others } = request;
+    const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
+    const counts = new Map<string, PurgeCount>();
+    for (let start = 0; start < (networks?.length ?? 1); start += PURGE_NETWORKS_MAX) {
+      const network = networks?.slice(start, start + PURGE_NETWORKS_MAX).join(",");
+      let cursor: string | undefined;
+      do {
+        const query = { ...others, ...ages, network, "include-protected": includeProtected, cursor };
+        const response = await send(
+          { ...this.#service, signal },
+          { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
+        );
+        const step = this.#adminResult(response, isPurgeResult);
+        addPurgeCounts(counts, step.networks);
+        cursor = this.#advance(cursor, step.next);
+      } while (cursor !== undefined);
+    }
+    return [...counts.values()].toSorted((a, b) => b.bytes - a.bytes);
+  }
+
+  #advance(cursor: string | undefined, next: string | undefined): string | undefined {
+    if (next === undefined || next !== cursor) return next;
+    throw new RefusedError("not_a_service", `${this.#server} repeated the cursor of its list`, {
+      advice: `check ${serverSetting()}`,
+    });
+  }
+
   #signed(joinUrl: string, options: CallOptions): SignedToken {
     const service = this.#withoutKey(joinUrl, options);
     const { key } = readJoinUrl(joinUrl);
@@ -268,12 +323,8 @@ export class DiscoveryClient {
         { method: "GET", path: "admin/tokens", query, redirect: "manual" },
       );
       const page = this.#adminResult(response, isTokenList);
-      if (page.next !== undefined && page.next === cursor)
-        throw new RefusedError("not_a_service", `${this.#server} repeated the cursor of its list`, {
-          advice: `check ${serverSetting()}`,
-        });
+      cursor = this.#advance(cursor, page.next);
       tokens.push(...page.tokens);
-      cursor = page.next;
     } while (cursor !== undefined && tokens.length < count);
     return tokens;
   }

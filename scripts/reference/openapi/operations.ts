@@ -3,6 +3,7 @@
  * without a route, and test/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
  */
 import { EXTEND_PARAMETERS, LIST_PARAMETERS } from "#discovery/http/admin.ts";
+import { PURGE_PARAMETERS, STORAGE_PARAMETERS } from "#discovery/http/admin-storage.ts";
 import { OWNER_KEY_HEADER } from "#discovery/http/credentials.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
@@ -303,6 +304,27 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       errors: [...ADMIN.errors, ...FORM_ERRORS],
     },
     { ...ADMIN, id: "adminDeleteToken", methods: ["DELETE"], summary: "Delete any token" },
+    {
+      id: "adminShowStorage",
+      methods: ["GET"],
+      path: "/admin/storage",
+      summary: "List the networks that use the storage",
+      key: "adminKey",
+      query: fromFlags(STORAGE_PARAMETERS),
+      result: json("StorageUse"),
+      errors: [...ADMIN_ERRORS, "invalidField"],
+    },
+    {
+      id: "adminPurgeTokens",
+      methods: ["POST"],
+      path: "/admin/storage/purge",
+      summary: "Delete tokens and tombstones in bulk",
+      key: "adminKey",
+      query: fromFlags(PURGE_PARAMETERS),
+      form: fromFlags(PURGE_PARAMETERS),
+      result: json("PurgeResult"),
+      errors: [...ADMIN_ERRORS, ...FORM_ERRORS],
+    },
   ],
   Monitoring: [
     monitor(

@@ -1,7 +1,15 @@
 /** The JSON Schemas of the service's bodies. The compiler compares their fields with the types that the service sends. */
 import { V2_ERRORS } from "#discovery/http/v2-error.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
-import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
+import type {
+  NetworkUse,
+  PurgeCount,
+  PurgeResult,
+  StorageUse,
+  TokenDetails,
+  TokenList,
+  TokenSummary,
+} from "#wire/discovery/admin-api.ts";
 import type {
   StatusAnnouncement,
   StatusMember,
@@ -181,6 +189,27 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     ...SUMMARY,
     ...STATUS,
     url: text("discovery URL, or the URL of a signed token's page"),
+  }),
+  StorageUse: object<StorageUse>({
+    limit_bytes: integer("the storage limit"),
+    free_bytes: integer("room for new tokens, including the part that needs a key"),
+    networks: list(ref("NetworkUse"), "the largest comes first"),
+  }),
+  NetworkUse: object<NetworkUse>({
+    network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
+    bytes: integer("storage that is charged to the network"),
+    rejections: integer("requests that this front end has rejected for lack of room since its start"),
+  }),
+  PurgeResult: object<PurgeResult>({
+    networks: list(ref("PurgeCount"), "the matches of this request; may be empty before the end"),
+    next: optional(text("the `cursor` for the next request; absent at the end")),
+  }),
+  PurgeCount: object<PurgeCount>({
+    network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
+    tokens: integer("tokens that were deleted, or would be without `confirm`"),
+    tombstones: integer("the same for tombstones"),
+    protected: integer("matches that are kept because they are protected"),
+    bytes: integer("storage that the deletion frees"),
   }),
   Version: object<{ quorate: string; node: string }>({
     quorate: text("version of quorate"),

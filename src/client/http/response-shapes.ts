@@ -1,6 +1,14 @@
 /** Checks the service's JSON against the public types. Pure. */
 import { isText, listOf, objectWith, optional } from "#lib/json-shape.ts";
-import type { TokenDetails, TokenList, TokenSummary } from "#wire/discovery/admin-api.ts";
+import type {
+  NetworkUse,
+  PurgeCount,
+  PurgeResult,
+  StorageUse,
+  TokenDetails,
+  TokenList,
+  TokenSummary,
+} from "#wire/discovery/admin-api.ts";
 import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
 
 const optionalText = optional(isText);
@@ -84,5 +92,24 @@ export const isTokenStatus = objectWith<TokenStatus>(STATUS);
 export const isTokenDetails = objectWith<TokenDetails>({ ...SUMMARY, ...STATUS, url: isText });
 export const isTokenList = objectWith<TokenList>({
   tokens: listOf(objectWith<TokenSummary>(SUMMARY)),
+  next: optionalText,
+});
+export const isStorageUse = objectWith<StorageUse>({
+  limit_bytes: Number.isInteger,
+  free_bytes: Number.isInteger,
+  networks: listOf(
+    objectWith<NetworkUse>({ network: isText, bytes: Number.isInteger, rejections: Number.isInteger }),
+  ),
+});
+export const isPurgeResult = objectWith<PurgeResult>({
+  networks: listOf(
+    objectWith<PurgeCount>({
+      network: isText,
+      tokens: Number.isInteger,
+      tombstones: Number.isInteger,
+      protected: Number.isInteger,
+      bytes: Number.isInteger,
+    }),
+  ),
   next: optionalText,
 });

@@ -71,7 +71,7 @@ export class Access {
 
   /** @param advice How this kind of client sends a key. @throws RefusedError key_required. */
   creator(credentials: Credentials, advice: string): Caller {
-    if (this.newKeys === undefined) return { from: credentials.from };
+    if (this.newKeys === undefined) return this.#recognizeAdmin(credentials);
     const keyName = this.newKeys.nameOf(credentials.key);
     return this.#authenticate(keyName, credentials, "creating a token needs a key", advice);
   }
@@ -144,6 +144,18 @@ export class Access {
         `this request needs the owner key that came with the token${wrongKeyNote(key)}`,
         { advice: `${SEND_KEY}, or ask the operator` },
       );
+  }
+
+  /** Anybody may create a token here, so a wrong key is no error. It still counts as a guess, because a full registry reveals it. */
+  #recognizeAdmin(credentials: Credentials): Caller {
+    const { from } = credentials;
+    try {
+      const keyName = this.#adminName(credentials);
+      return keyName === undefined ? { from } : { from, keyName };
+    } catch (error) {
+      if (error instanceof RetryLaterError) return { from };
+      throw error;
+    }
   }
 
   #adminName({ from, key }: Credentials): string | undefined {

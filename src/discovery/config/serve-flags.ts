@@ -138,7 +138,7 @@ export const SERVE_FLAGS = {
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
-      "maximum MiB of tokens, of which one network gets about a ninth; 0 is half of the free disk or of etcd's quota, up to 4096",
+      "maximum MiB of tokens, of which one network gets about a tenth; 0 is half of the free disk or of etcd's quota, up to 4096",
       0,
       0,
       1_000_000_000,

@@ -3,7 +3,13 @@
 import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
 import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { valuesOf } from "#lib/flags/parse.ts";
-import { PAGE_TOKENS_MAX, type TokenDetails, type TokenList } from "#wire/discovery/admin-api.ts";
+import {
+  PAGE_TOKENS_MAX,
+  type PurgeResult,
+  type StorageUse,
+  type TokenDetails,
+  type TokenList,
+} from "#wire/discovery/admin-api.ts";
 import { EXTENSION, optional, TOKEN_FILTERS } from "../rules/admin-parameters.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
@@ -91,7 +97,7 @@ async function details(services: HttpServices, c: HttpContext, cluster: Cluster)
   return json({ ...summary, url, ...tokenStatus(services, cluster) });
 }
 
-function json(result: TokenList | TokenDetails): Response {
+export function json(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
   return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
 }
 

@@ -7,6 +7,7 @@ import { cachedFor } from "#lib/limits/cached-for.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { clientMessageOf } from "../registry/store.ts";
 import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";
+import { purgeTokens, showStorage } from "./admin-storage.ts";
 import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpEnv, HttpHandler } from "./context.ts";
@@ -69,6 +70,8 @@ export function createApp(services: HttpServices): App {
   app.get("/.well-known/security.txt", securityText(services)).all(readOnly);
 
   app.route("/admin/tokens", adminApi(services));
+  app.get("/admin/storage", requireAdminKey(services), showStorage(services)).all(readOnly);
+  app.post("/admin/storage/purge", requireAdminKey(services), purgeTokens(services)).all(allowOnly("POST"));
   app.all("/admin/*", lazyConsole(services));
   app.route("/", discoveryProtocol(services, browser));
   return app;

@@ -48,7 +48,8 @@ export function createToken(services: HttpServices): HttpHandler {
   return async (c) => {
     const from = clients.addressOf(c);
     rateLimit.admit(from);
-    const caller: Caller = access.newKeys === undefined ? { from } : await creatorOf(services, c);
+    const isAnonymous = access.newKeys === undefined && c.req.header("authorization") === undefined;
+    const caller: Caller = isAnonymous ? { from } : await creatorOf(services, c);
     const baseUrl = urls.baseOf(c);
     const request = await requestOf(c, baseUrl);
     const key = c.req.header(IDEMPOTENCY_HEADER);

@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { joinHostPort } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -22,7 +23,6 @@ import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/ref
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
-import { accountOf } from "../registry/usage.ts";
 import type { App, NodeBindings } from "./context.ts";
 import { fetchHead } from "./head.ts";
 import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
@@ -205,7 +205,7 @@ export class HttpServer {
     const client = this.#options.clients.directClientOf(socket);
     if (client === undefined) return true;
     const slots = this.#connections.of(client);
-    const network = client.includes(":") ? accountOf(client).network : undefined;
+    const network = client.includes(":") ? identifyClient(client).network : undefined;
     const site = network === undefined ? undefined : this.#siteConnections.of(network);
     if (site?.isFull === true || !slots.take()) {
       this.#options.onClientLimit(slots.isFull ? client : (network ?? client));

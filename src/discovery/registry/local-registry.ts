@@ -18,7 +18,15 @@ import { refuseCursor } from "../rules/refusal.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { GroupCommit } from "./group-commit.ts";
-import type { ClusterPage, Decide, ExpiredTokens, Registry, TokenRead, Updated } from "./registry.ts";
+import type {
+  ClusterPage,
+  Decide,
+  ExpiredTokens,
+  Registry,
+  StatePage,
+  TokenRead,
+  Updated,
+} from "./registry.ts";
 import { snapshotOf } from "./snapshot.ts";
 import type { SqliteStore } from "./sqlite/sqlite.ts";
 import type { Change, StoreStats } from "./store.ts";
@@ -184,6 +192,20 @@ export class LocalRegistry implements Registry {
 
   cursorAfter({ createdIndex }: Cluster): string {
     return String(createdIndex);
+  }
+
+  async scan(cursor = "0"): Promise<StatePage> {
+    if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
+    const { rows, until } = await this.#store.scan(Number(cursor));
+    const forget: StatePage["forget"] = async (tombstones) => {
+      // A token with a staged change is being created again, and its cache entry must stay.
+      const idle = tombstones.filter(({ token }) => this.#tokens.pendingCommit(token) === undefined);
+      const dropping = this.#store.forgetRows(idle.flatMap((it) => rows.get(it) ?? []));
+      for (const { token } of idle) this.#tokens.drop(token);
+      const dropped = new Set<number | undefined>(await dropping);
+      return idle.filter((it) => dropped.has(rows.get(it)));
+    };
+    return { states: [...rows.keys()], next: until?.toString(), forget };
   }
 
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {

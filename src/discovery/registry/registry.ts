@@ -16,6 +16,15 @@ export interface ClusterPage {
   readonly next: string | undefined;
 }
 
+/** A few stored clusters and tombstones, including expired ones. */
+export interface StatePage {
+  readonly states: readonly (Cluster | Tombstone)[];
+  /** Undefined at the end of the registry. An empty page does not mark the end. */
+  readonly next: string | undefined;
+  /** Drops tombstones of this page before their time. @returns those that were still stored. */
+  forget(tombstones: readonly Tombstone[]): Promise<readonly Tombstone[]>;
+}
+
 export interface TokenRead {
   readonly state: TokenState;
   /** `state` includes the token's events up to this index, and every later event gets a higher one. */
@@ -88,6 +97,8 @@ export interface Registry {
    */
   page(query: TokenQuery): Promise<ClusterPage>;
   cursorAfter(cluster: Cluster): string;
+  /** Reads everything that is charged, a page at a time. @throws RefusedError bad_cursor. */
+  scan(cursor: string | undefined): Promise<StatePage>;
   /** Runs `work`, unless another front end is doing so. */
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */

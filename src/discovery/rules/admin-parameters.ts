@@ -1,6 +1,7 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
-import { boolean, choice, duration, type Flag, text } from "#lib/flags/flags.ts";
+import { boolean, choice, duration, type Flag, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
+import { parseNetworks } from "./purge.ts";
 
 export const TOKEN_FILTERS = {
   label: optional(text("only tokens with this label", "", "LABEL")),
@@ -11,6 +12,23 @@ export const TOKEN_FILTERS = {
   "older-than": optional(duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX)),
   "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
 };
+
+/** A variable in the environment must not change what a purge deletes. */
+export const PURGE_FILTERS = {
+  network: withoutVariable<readonly string[] | undefined>({
+    ...text("only tokens created without a key from these networks, separated by commas", "", "NETWORKS"),
+    fallback: undefined,
+    parse: parseNetworks,
+  }),
+  label: withoutVariable(TOKEN_FILTERS.label),
+  "older-than": withoutVariable(TOKEN_FILTERS["older-than"]),
+  "newer-than": withoutVariable(TOKEN_FILTERS["newer-than"]),
+  "include-protected": withoutVariable(boolean("also delete the tokens that eviction would keep")),
+};
+
+export const LARGER_THAN = withoutVariable(
+  optional(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),
+);
 
 export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1000, LIFETIME_MS_MAX);
 

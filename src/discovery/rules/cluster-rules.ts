@@ -427,7 +427,7 @@ export function tombstoneOf(rules: Rules, cluster: Cluster, now: number): Tombst
 /** Returns the tombstone of a token that is deleted now. */
 export function deletionOf(
   rules: Rules,
-  cluster: Pick<Cluster, "token" | "signed" | "createdFrom" | "idempotencyHash">,
+  cluster: Pick<Cluster, "token" | "signed" | "createdBy" | "createdFrom" | "idempotencyHash">,
   now: number,
 ): Tombstone {
   const deletion = {
@@ -435,6 +435,7 @@ export function deletionOf(
     reason: "deleted",
     at: now,
     forgetAt: now + rules.tokenTtlMs,
+    ...(cluster.createdBy && { createdBy: cluster.createdBy }),
     createdFrom: cluster.createdFrom,
     ...(cluster.idempotencyHash && { idempotencyHash: cluster.idempotencyHash }),
   } as const;
@@ -453,6 +454,11 @@ export function refuseGone(tombstone: Tombstone | undefined): never {
       "no such token: it was never created here, or expired long ago",
     );
   const when = new Date(tombstone.at).toISOString();
+  if (tombstone.isEvicted === true)
+    throw new TokenGoneError(
+      "token_expired",
+      `this token was evicted at ${when}, because the service was short of room and the token's network held the most`,
+    );
   throw tombstone.reason === "expired"
     ? new TokenGoneError("token_expired", `this token expired at ${when}`)
     : new TokenGoneError("token_retired", `this token was deleted at ${when}`);

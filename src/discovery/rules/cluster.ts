@@ -168,6 +168,9 @@ export interface Tombstone {
   readonly at: number;
   /** When the tombstone may be dropped, in milliseconds since 1970. */
   readonly forgetAt: number;
+  /** Set if the token expired early to make room (eviction.ts). */
+  readonly isEvicted?: true | undefined;
+  readonly createdBy?: string | undefined;
   readonly createdFrom?: string | undefined;
   readonly idempotencyHash?: string | undefined;
 }

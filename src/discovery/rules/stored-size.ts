@@ -3,6 +3,7 @@
  * ordinary cluster of the token's size. Every other byte is charged to the client that sent it.
  */
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "./cluster.ts";
 import { isCluster } from "./cluster-rules.ts";
@@ -41,24 +42,63 @@ export function storedBytes(state: Cluster | Tombstone): number {
   return total;
 }
 
+/** Returns the address that pays for a token, or `key NAME`, which counts as a network of its own. */
+export function getPayer({ createdBy, createdFrom = "" }: Cluster | Tombstone): string {
+  return createdBy === undefined ? createdFrom : `key ${createdBy}`;
+}
+
 /**
  * Calls `charge` with each payer's address, possibly several times. The sum is at least `storedBytes`.
+ * A charge is pinned if eviction may be unable to free it: its token can be protected, or belongs to somebody else.
  * @param keepsHistory Whether the store keeps old versions. The creator then also pays for those of the prepaid changes.
  */
 export function eachCharge(
   state: Cluster | Tombstone,
   keepsHistory: boolean,
-  charge: (address: string, bytes: number) => void,
+  charge: (address: string, bytes: number, isPinned: boolean) => void,
 ): void {
-  const creator = state.createdFrom ?? "";
-  if (!isCluster(state)) return charge(creator, ownBytes(state));
+  const creator = getPayer(state);
+  const isPinned = canBeProtected(state);
+  if (!isCluster(state)) return charge(creator, ownBytes(state), isPinned);
   charge(
     creator,
     prepaidBytes(state) * (1 + (keepsHistory ? prepaidVersions(state) : 0)) + getAnnouncementRoom(state),
+    isPinned,
   );
   eachPart(state, (address, bytes, room) => {
-    if (bytes > room) charge(address || creator, bytes - room);
+    const payer = address || creator;
+    if (bytes > room) charge(payer, bytes - room, isPinned || !isSameClient(payer, creator));
   });
+}
+
+/** Returns the part of a token's charges that its creator pays. */
+export function getCreatorBytes(state: Cluster | Tombstone, keepsHistory: boolean): number {
+  const creator = getPayer(state);
+  let total = 0;
+  eachCharge(state, keepsHistory, (address, bytes) => {
+    if (isSameClient(address, creator)) total += bytes;
+  });
+  return total;
+}
+
+function isSameClient(one: string, other: string): boolean {
+  return identifyClient(one).address === identifyClient(other).address;
+}
+
+/** Whether `judgeStanding` in eviction.ts protects the token now, or could do so after a prepaid change. */
+function canBeProtected(state: Cluster | Tombstone): boolean {
+  if (state.createdBy !== undefined) return true;
+  if (!isCluster(state)) return isSignedDeletion(state);
+  return state.signed !== undefined || state.domain !== undefined || !hasAllFounders(state);
+}
+
+/** Whether the tombstone keeps replayed messages from creating a signed token again. */
+export function isSignedDeletion({ token, reason }: Tombstone): boolean {
+  return reason === "deleted" && /^[0-9a-f]{48}$/.test(token);
+}
+
+export function hasAllFounders(cluster: Cluster): boolean {
+  return cluster.members.length >= cluster.size && votersOf(cluster).every(hasRegistered);
 }
 
 /** Returns the size up to which a token can grow without a further charge, apart from its announcements. */
@@ -78,9 +118,7 @@ export function usePrepaidMessage(busyUntil: number | undefined, now: number): n
 
 /** A founder causes two writes, and the token has half of its final size on average. */
 function prepaidVersions(cluster: Cluster): number {
-  const isFounded =
-    cluster.signed?.report !== undefined ||
-    (cluster.members.length >= cluster.size && votersOf(cluster).every(hasRegistered));
+  const isFounded = cluster.signed?.report !== undefined || hasAllFounders(cluster);
   return Math.max(isFounded ? 0 : placesOf(cluster), cluster.signed === undefined ? 0 : MESSAGES_PREPAID);
 }
 

@@ -21,7 +21,7 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
-  /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
+  /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
   /** How many tokens one step of that deletion takes. Default: 50. */
   readonly gcBatchSize?: number;

@@ -22,6 +22,7 @@ export type TokenEvent =
   | "token resized"
   | "member deleted"
   | "token deleted"
+  | "token evicted"
   | "token expired";
 export type RefusalEvent =
   | "token refused"
@@ -113,6 +114,11 @@ export class EventLog {
 
   expired(cluster: Cluster): void {
     this.write("token expired", cluster, undefined, progressOf(cluster));
+  }
+
+  /** Logs a deletion that no request of the token's own clients has caused. */
+  ended(event: "token evicted" | "token deleted", cluster: Cluster, caller?: Caller): void {
+    this.write(event, cluster, caller, { ...progressOf(cluster), "created-from": cluster.createdFrom });
   }
 
   changed({ before, after, ended, plan }: TokenChange, caller: Caller | undefined): void {

@@ -83,6 +83,12 @@ export class ServiceMetrics {
       () => Object.entries(discovery.storage.refused),
       ["of"],
     );
+    this.#metrics.computedCounter(
+      "quorate_storage_evictions_total",
+      "Tokens and tombstones of the heaviest networks that were deleted to make room",
+      () => Object.entries(discovery.evictor.evicted),
+      ["of"],
+    );
   }
 
   /** Adds the metrics that another component keeps. */

@@ -7,6 +7,7 @@ import { customAlphabet } from "nanoid";
 import { must } from "#lib/assert.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { tokenOfKey } from "#wire/signed/verify-message.ts";
 import type { HealthCounts } from "../registry/health-tally.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
@@ -42,6 +43,7 @@ import { warningsOf } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
 import { EventLog, REFUSAL_EVENTS, type TokenChange } from "./event-log.ts";
+import { Evictor } from "./evictor.ts";
 import { ExpiryCollector } from "./expiry.ts";
 import { LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
@@ -74,6 +76,7 @@ export async function createDiscovery(options: DiscoveryOptions): Promise<Discov
 /** The operations that HTTP, gRPC and DNS use. A call without a `Caller` is trusted. */
 export class Discovery extends LiveTokens {
   readonly activity: ActivityRecorder;
+  readonly evictor: Evictor;
   /** The system clock, in milliseconds since 1970. Ages and health use it; expiry uses `now`, which ignores jumps. */
   readonly systemNow: () => number;
   readonly #saveTimer: NodeJS.Timeout;
@@ -109,10 +112,24 @@ export class Discovery extends LiveTokens {
       logger,
       retire: (cluster) => this.#retireExpired(cluster),
     });
+    this.evictor = new Evictor({
+      registry,
+      storage: this.#storage,
+      events: this.#events,
+      logger,
+      now: () => this.now(),
+      isAutomatic: options.gcIntervalMs !== 0,
+      collectExpired: () => this.collectExpired(),
+    });
   }
 
   get storage(): StorageState {
     return this.#storage.state;
+  }
+
+  /** See `StorageLimit.describe`. */
+  describeStorage(networksMax: number): StorageUse {
+    return this.#storage.describe(networksMax);
   }
 
   /** Includes expired tokens until they are swept. */
@@ -342,7 +359,7 @@ export class Discovery extends LiveTokens {
     if (this.closing.signal.aborted) return;
     this.closing.abort();
     clearInterval(this.#saveTimer);
-    await this.#collector.stop();
+    await Promise.all([this.#collector.stop(), this.evictor.stop()]);
     await this.#refusals.close();
     await this.registry.settled();
     this.#polls.close();

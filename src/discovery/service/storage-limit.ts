@@ -4,12 +4,24 @@
  * A change that its token has paid for in advance needs no allowance, so no other client can cause its refusal.
  */
 
+import { LRUCache } from "lru-cache";
 import { binarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
-import { accountOf, Tally, type Usage } from "../registry/usage.ts";
+import { identifyClient } from "#lib/limits/client.ts";
+import type { StorageUse } from "#wire/discovery/admin-api.ts";
+import { Tally, type Usage } from "../registry/usage.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import { RetryLaterError, refuse } from "../rules/refusal.ts";
+import {
+  ADDRESS_BYTES_MIN,
+  fitsShare,
+  getOrdinaryBytes,
+  getPinnedShare,
+  getShare,
+  getShortage,
+  KEYED_PART,
+} from "../rules/storage-shares.ts";
 import { eachCharge, placesOf, prepaidBytes, storedBytes } from "../rules/stored-size.ts";
 
 const MIB = 1024 * 1024;
@@ -25,11 +37,8 @@ const [NEW_DATA_UNTIL, PREPAID_UNTIL] = [0.6, 0.85];
 const SPARE_ROOM_UNTIL = 0.4;
 /** A larger token always pays for its history. */
 const SPARE_VERSION_BYTES_MAX = 64 * 1024;
-/** A network may hold this part of the space that is still free. Its allowance shrinks as the registry fills. */
-const NETWORK_SHARE = 1 / 8;
-const CLIENTS_PER_NETWORK = 256;
-/** Every client may hold at least this much, which is a few tokens. With less free space, the registry is full. */
-const CLIENT_BYTES_MIN = 32 * 1024;
+/** Beyond this number, the network that was rejected longest ago loses its count. */
+const REJECTED_NETWORKS_MAX = 1000;
 const RETRY_SECONDS = 60;
 /** A new token also pays for its tombstone, so that deleting it is never refused. */
 export const CREATION_WRITES = 2;
@@ -39,16 +48,16 @@ const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 export interface StorageOptions {
   /** `--storage-limit`, in bytes. Default: derived from the store. */
   readonly storageBytesMax?: number | undefined;
-  /** Leaves out the shares of networks and the prepaid space, so that only the measured size is limited. */
+  /** Leaves out the shares of networks, eviction and the prepaid space, so that only the measured size is limited. */
   readonly trustsClients?: boolean;
 }
 
 /** The sizes are in bytes. */
 export interface StorageState {
   readonly limit: number;
-  /** The bytes that new tokens can still use. */
+  /** The bytes that new tokens can still use, including the part that needs a key. */
   readonly free: number;
-  /** The reason why every new token is refused, if that is so. */
+  /** The reason why every new token without a key is refused, if that is so. */
   readonly problem: string | undefined;
   /** The changes refused since the start, by the bound that they reached. */
   readonly refused: Readonly<Record<"network" | "total", number>>;
@@ -93,6 +102,7 @@ export class StorageLimit {
   /** The admitted changes that are not stored yet. */
   readonly #pending = new Tally();
   readonly #refused = { network: 0, total: 0 };
+  readonly #rejections = new LRUCache<string, number>({ max: REJECTED_NETWORKS_MAX });
 
   constructor(usage: Usage, options: StorageOptions) {
     this.#usage = usage;
@@ -100,9 +110,34 @@ export class StorageLimit {
   }
 
   get state(): StorageState {
-    const { limit, free } = this.#room();
-    const problem = free < CLIENT_BYTES_MIN ? formatProblem(this.#describeFull()) : undefined;
+    const { limit, free, reserve } = this.#room();
+    const problem = free - reserve < ADDRESS_BYTES_MIN ? formatProblem(this.#describeFull()) : undefined;
     return { limit, free: Math.max(0, free), problem, refused: this.#refused };
+  }
+
+  /** The bytes that eviction should free. It follows the charges, because etcd's own size falls only at a compaction. */
+  get shortage(): number {
+    return this.#options.trustsClients === true ? 0 : getShortage(this.#room().room, this.#usage.total);
+  }
+
+  /** See `getOrdinaryBytes`. */
+  get ordinaryBytes(): number {
+    return getOrdinaryBytes(this.#room().room);
+  }
+
+  /** Lists the networks that hold the most. Up to half of the places go to those with the most rejections. */
+  describe(networksMax: number): StorageUse {
+    const names = new Set([...this.#usage.listNetworks(), ...this.#rejections.keys()]);
+    const all = Array.from(names, (network) => ({
+      network,
+      bytes: this.#usage.of(network),
+      rejections: this.#rejections.peek(network) ?? 0,
+    })).toSorted((a, b) => b.bytes - a.bytes);
+    const rejected = all.filter((it) => it.rejections > 0).toSorted((a, b) => b.rejections - a.rejections);
+    const listed = new Set([...rejected.slice(0, Math.floor(networksMax / 2)), ...all.slice(0, networksMax)]);
+    const { limit, free } = this.state;
+    const networks = [...listed].slice(0, networksMax).toSorted((a, b) => b.bytes - a.bytes);
+    return { limit_bytes: limit, free_bytes: free, networks };
   }
 
   /** @throws EnvironmentError registry_full if even prepaid changes are refused. */
@@ -137,10 +172,14 @@ export class StorageLimit {
   #admit(from: string, before: Cluster | undefined, after: Cluster, cost: Cost): [number, number] {
     const { keepsHistory } = this.#usage;
     const growth = new Map<string, number>();
-    const add = (address: string, bytes: number): unknown =>
+    const pinnedGrowth = new Map<string, number>();
+    const add = (address: string, bytes: number, isPinned: boolean): void => {
       growth.set(address, (growth.get(address) ?? 0) + bytes);
+      if (isPinned) pinnedGrowth.set(address, (pinnedGrowth.get(address) ?? 0) + bytes);
+    };
     eachCharge(after, keepsHistory, add);
-    if (before !== undefined) eachCharge(before, keepsHistory, (address, bytes) => add(address, -bytes));
+    if (before !== undefined)
+      eachCharge(before, keepsHistory, (address, bytes, isPinned) => add(address, -bytes, isPinned));
     const size = storedBytes(after);
     if (size > TOKEN_BYTES_MAX && [...growth.values()].some((bytes) => bytes > 0))
       refuse(
@@ -150,31 +189,37 @@ export class StorageLimit {
     // A member does not pay for rewriting the data that strangers have added to its token.
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
     const version = isPrepaid ? Math.min(size, prepaidBytes(after)) : size;
-    const { free, isAtCeiling, hasSpareRoom } = this.#room();
+    const { free, reserve, room, isAtCeiling, hasSpareRoom } = this.#room();
     const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
     const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
-    if (!isPrepaid) add(from, written);
-    if (isAtCeiling) this.#refuse("total", this.#describeFull());
+    if (!isPrepaid) add(from, written, true);
+    if (isAtCeiling) this.#refuse(from, "total", this.#describeFull());
+    // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
+    const isKeyed = after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
+    const usable = isKeyed ? free : free - reserve;
     let total = isPrepaid ? written : 0;
     for (const [address, bytes] of growth) {
       if (bytes <= 0) continue;
-      if (free < Math.max(bytes, CLIENT_BYTES_MIN)) this.#refuse("total", this.#describeFull());
-      if (address !== "" && this.#options.trustsClients !== true) this.#checkShare(address, bytes, free);
+      if (usable < Math.max(bytes, ADDRESS_BYTES_MIN)) this.#refuse(from, "total", this.#describeFull());
       total += bytes;
+      if (isKeyed || address === "" || this.#options.trustsClients === true) continue;
+      this.#checkShare(address, bytes, getShare(usable), false);
+      const pinned = pinnedGrowth.get(address) ?? 0;
+      const pinnedTotal = this.#usage.pinnedTotal + this.#pending.total + pinned;
+      if (pinned > 0) this.#checkShare(address, pinned, getPinnedShare(room, pinnedTotal), true);
     }
     return [total, written];
   }
 
-  /** A client keeps a small allowance of its own, which its neighbours in the network cannot use. */
-  #checkShare(address: string, bytes: number, free: number): void {
-    const { client, network } = accountOf(address);
-    const share = free * NETWORK_SHARE;
-    const used = this.#usage.of(network) + this.#pending.of(network);
-    if (used + bytes <= share) return;
-    const own = Math.max(CLIENT_BYTES_MIN, share / CLIENTS_PER_NETWORK);
-    if (this.#usage.of(client) + this.#pending.of(client) + bytes <= own) return;
-    this.#refuse("network", {
-      problem: `the network ${network} holds ${binarySize(used)} of the registry, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
+  #checkShare(from: string, bytes: number, share: number, isPinned: boolean): void {
+    const { network, address } = identifyClient(from);
+    const getHeld = (name: string): number =>
+      (isPinned ? this.#usage.getPinned(name) : this.#usage.of(name)) + this.#pending.of(name);
+    const used = getHeld(network);
+    if (fitsShare({ network: used + bytes, address: getHeld(address) + bytes }, share)) return;
+    const kind = isPinned ? " in unfinished tokens, signed tokens and other data that cannot be evicted" : "";
+    this.#refuse(from, "network", {
+      problem: `the network ${network} holds ${binarySize(used)} of the registry${kind}, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
       advice: "delete tokens that you no longer need, or try again later",
     });
   }
@@ -182,6 +227,10 @@ export class StorageLimit {
   #room(): {
     readonly limit: number;
     readonly free: number;
+    /** The last bytes of `free`, which need a key. */
+    readonly reserve: number;
+    /** The bytes that clients without a key could use in an empty registry. */
+    readonly room: number;
     readonly isAtCeiling: boolean;
     readonly hasSpareRoom: boolean;
   } {
@@ -191,8 +240,12 @@ export class StorageLimit {
     const limit = storageBytesMax ?? Math.min(Math.floor(capacity / 2), DEFAULT_BYTES_MAX);
     const { total: pending } = this.#pending;
     const charged = trustsClients === true ? space.used : total;
+    const size = Math.min(limit, NEW_DATA_UNTIL * capacity);
+    const reserve = Math.floor(size * KEYED_PART);
     return {
       limit,
+      reserve,
+      room: size - reserve,
       free: Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending),
       hasSpareRoom: space.used + pending < SPARE_ROOM_UNTIL * capacity,
       // Without history, a prepaid change is small and a deletion needs no space.
@@ -208,8 +261,10 @@ export class StorageLimit {
     };
   }
 
-  #refuse(bound: "network" | "total", { problem, advice }: Problem): never {
+  #refuse(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
     this.#refused[bound]++;
+    const { network } = identifyClient(from);
+    this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
     throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
       advice,
     });

@@ -1,4 +1,4 @@
-/** The JSON of `/admin/tokens`. Pure. */
+/** The JSON of `/admin/tokens` and `/admin/storage`. Pure. */
 import type { TokenStatus } from "./token-status.ts";
 
 /** The most tokens in one response. */
@@ -31,4 +31,68 @@ export interface TokenList {
 export interface TokenDetails extends TokenSummary, TokenStatus {
   /** The discovery URL. */
   readonly url: string;
+}
+
+/** The most networks in one response. */
+export const NETWORKS_MAX = 2000;
+
+export interface NetworkUse {
+  /** An IPv4 /24, an IPv6 /48, or `key NAME`. It is empty for tokens whose creator is unknown. */
+  readonly network: string;
+  readonly bytes: number;
+  /** The requests that this front end has rejected for lack of room since its start. */
+  readonly rejections: number;
+}
+
+export interface StorageUse {
+  readonly limit_bytes: number;
+  readonly free_bytes: number;
+  /** The largest comes first. */
+  readonly networks: readonly NetworkUse[];
+}
+
+/** The tokens and tombstones that a purge deletes in one network. */
+export interface PurgeCount {
+  readonly network: string;
+  readonly tokens: number;
+  readonly tombstones: number;
+  /** The matches that are kept because they are protected. */
+  readonly protected: number;
+  /** The storage that the deletion frees. */
+  readonly bytes: number;
+}
+
+export interface PurgeResult {
+  readonly networks: readonly PurgeCount[];
+  /** The `cursor` for the next request. Absent at the end. */
+  readonly next?: string | undefined;
+}
+
+/** Returns the networks that hold more than `bytes`, without the keys. @param among Leaves out all other networks. */
+export function selectNetworks({ networks }: StorageUse, bytes: number, among?: readonly string[]): string[] {
+  return networks
+    .filter(
+      (it) => it.bytes > bytes && /^\S+\/\d+$/.test(it.network) && (among?.includes(it.network) ?? true),
+    )
+    .map(({ network }) => network);
+}
+
+/** Adds counts to the sums of their networks. */
+export function addPurgeCounts(sums: Map<string, PurgeCount>, counts: readonly PurgeCount[]): void {
+  for (const count of counts) {
+    const { network } = count;
+    const earlier = sums.get(network);
+    sums.set(network, earlier === undefined ? count : { network, ...sumPurgeCounts([earlier, count]) });
+  }
+}
+
+export function sumPurgeCounts(counts: readonly PurgeCount[]): Omit<PurgeCount, "network"> {
+  const sum = (field: Exclude<keyof PurgeCount, "network">): number =>
+    counts.reduce((total, count) => total + count[field], 0);
+  return {
+    tokens: sum("tokens"),
+    tombstones: sum("tombstones"),
+    protected: sum("protected"),
+    bytes: sum("bytes"),
+  };
 }

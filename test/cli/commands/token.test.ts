@@ -1,8 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import { listText } from "#cli/commands/token/text.ts";
+import { openHarness } from "#test/discovery/http/harness.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { quorate, serveHttp } from "../support/command.ts";
 
@@ -58,3 +61,20 @@ test.for(["extend --by=1h", "delete", "show --json"])(
     expect(stdout.replaceAll("\n", "")).not.toMatch(/\p{C}/u);
   },
 );
+
+test("token purge cleans up after the large networks that token networks shows, but only with --yes", async () => {
+  const adminKeyFile = join(temporaryFolder(), "key");
+  writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
+  const { app, discovery, clock } = await openHarness({ access: { adminKeyFile } });
+  const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
+  const service = await serveHttp((request, response) => void listener(request, response));
+  onTestFinished(service.close);
+  const create = (from: string, size: number) => discovery.create({ size, baseUrl: "", caller: { from } });
+  await Promise.all([create("192.0.2.1", 1), create("198.51.100.1", 15), create("2001:db8::1", 15)]);
+  clock.now += 3_600_000;
+  const run = async (...args: string[]) =>
+    (await quorate(["token", ...args, "--server", service.url, "--access-key-file", adminKeyFile])).stdout;
+  expect(await run("purge", "--larger-than=10")).toContain("This would delete 2 tokens and 0 tombstones");
+  expect(await run("purge", "--larger-than=10", "--yes")).toContain("Deleted 2 tokens and 0 tombstones");
+  expect(await run("networks")).toMatch(/^NETWORK.*\n192\.0\.2\.0\/24 .*\n\n.* are free\n$/);
+});

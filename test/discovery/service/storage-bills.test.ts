@@ -68,9 +68,9 @@ test.for([
   },
 );
 
-test("a registry is full below 32 KiB of free space, and never reports less than none", () => {
+test("a registry is full 32 KiB before the sixteenth that needs a key, and never reports less than none", () => {
   const { usage, limit, charge } = open({ storageBytesMax: MIB });
-  usage.hold("10.0.0.1", MIB - 32 * KIB);
+  usage.hold("10.0.0.1", MIB - 96 * KIB);
   expect([charge(), limit.state.problem]).toEqual(["ok", undefined]);
   usage.hold("10.0.0.1", 1);
   expect([charge(), limit.state.problem]).toEqual(["storage_full", expect.any(String)]);
@@ -80,8 +80,8 @@ test("a registry is full below 32 KiB of free space, and never reports less than
 
 test("a network may hold an eighth of the free space, and then each of its clients a 256th of that", () => {
   const { usage, limit, charge } = open({ storageBytesMax: 500 * MIB });
-  // The store's own measurement leaves 128 MiB, whatever the clients hold.
-  usage.space.used = 472 * MIB;
+  // The store's own measurement leaves 128 MiB beside the part that needs a key, whatever the clients hold.
+  usage.space.used = (472 - 500 / 16) * MIB;
   usage.hold(FROM, 64 * KIB - PRICE + 1);
   usage.hold(NEIGHBOUR, 16 * MIB - 64 * KIB - 1);
   expect(charge()).toBe("ok");
@@ -90,6 +90,15 @@ test("a network may hold an eighth of the free space, and then each of its clien
   usage.hold(NEIGHBOUR, MIB);
   usage.hold(FROM, -1);
   expect(charge()).toBe("ok");
+});
+
+test("a client with a key has no share and can use the last sixteenth, but a proxy of its token cannot", () => {
+  const { usage, charge } = open({ storageBytesMax: MIB });
+  usage.hold(FROM, MIB - 64 * KIB);
+  const keyed = newCluster(1, { caller: { from: FROM, keyName: "ops" } });
+  const complete = registered(keyed, request(1));
+  expect([charge(), charge(undefined, keyed)]).toEqual(["storage_full", "ok"]);
+  expect(charge(complete, registered(complete, request(2)))).toBe("storage_full");
 });
 
 test("trusted clients have no shares, and only the store's measured size limits them", () => {

@@ -1,6 +1,5 @@
 /** Hostile clients repeat each kind of request that writes, until the service refuses it. */
 import { expect, onTestFinished, test } from "vitest";
-import { accountOf } from "#discovery/registry/usage.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -66,14 +65,6 @@ async function open(options: Partial<DiscoveryOptions> = {}, folder = temporaryF
 }
 
 test.each([
-  ["192.0.2.7", "192.0.2.7", "192.0.2.0/24"],
-  ["2001:db8:1:2ff::1", "2001:db8:1:200::/56", "2001:db8:1::/48"],
-  ["::ffff:192.0.2.7", "192.0.2.7", "192.0.2.0/24"],
-])("%s is the client %s in the network %s", (address, client, network) => {
-  expect(accountOf(address)).toMatchObject({ client, network });
-});
-
-test.each([
   ["an IPv4 /24", (n: number) => `192.0.2.${n}`, "192.0.2.200", "192.0.3.1"],
   ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:1:ff00::1", "2001:db8:2::1"],
 ])(
@@ -92,6 +83,12 @@ test.each([
     ]);
   },
 );
+
+test("a network cannot exceed its share by using a new address for each token", async () => {
+  const { discovery, usage } = await open({ storageBytesMax: MIB });
+  for (let n = 0; n < 100; n++) await outcomeOf(create(discovery, `2001:db8:1:${n}00::1`));
+  expect(usage.total).toBeLessThan(0.14 * MIB);
+});
 
 test("concurrent requests cannot overdraw a share", async () => {
   const { discovery, usage } = await open();
@@ -148,7 +145,7 @@ test("a restart counts the same charges, including those for tombstones", async 
   await first.discovery.retire((await create(first.discovery, from)).token);
   await first.discovery.close();
   const { discovery, usage } = await open({}, first.folder);
-  await expect.poll(() => usage.of("2001:db8:0::/48")).toBe(456);
+  await expect.poll(() => usage.of("2001:db8::/48")).toBe(456);
   // The history in etcd, which is half of this share, then counts only towards the total.
   await expect.poll(() => usage.of("192.0.2.1")).toBeGreaterThan((usage.keepsHistory ? 0.04 : 0.1) * 4 * MIB);
   await fill(discovery, "192.0.2.1");

@@ -84,7 +84,7 @@ function healthText({ health, checked_at }: TokenSummary, now: number): string |
 }
 
 /** Clients choose much of this text, so it must not control the operator's terminal. */
-function table(rows: readonly (readonly (string | undefined)[])[]): string {
+export function table(rows: readonly (readonly (string | undefined)[])[]): string {
   return alignColumns(rows.map((row) => row.map((cell) => printable(cell || "-")))).join("\n");
 }
 

@@ -3,15 +3,8 @@
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { commandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
-import {
-  installedIfReadable,
-  installedUnlessNamed,
-  SERVICE_FLAGS,
-  type ServiceValues,
-  serviceClient,
-} from "#cli/support/service-flags.ts";
+import { installedIfReadable, serviceClient } from "#cli/support/service-flags.ts";
 import { JOIN_URL_FLAGS } from "#cli/support/signed-token-at.ts";
-import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { tokenIn } from "#client/http/token-url.ts";
 import { findJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
@@ -20,13 +13,10 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
+import { adminClient, COMMON_FLAGS, print } from "./admin-client.ts";
 import { resize } from "./resize.ts";
+import { networks, purge } from "./storage.ts";
 import { detailsText, listText } from "./text.ts";
-
-const COMMON_FLAGS = {
-  Output: { json: boolean("print JSON, which includes the secret tokens") },
-  ...SERVICE_FLAGS,
-};
 
 const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
@@ -136,7 +126,15 @@ so it only names the token unless you add --yes.
   },
 });
 
-export const token = commandGroup("token", HELP, { list, show, extend, resize, delete: remove });
+export const token = commandGroup("token", HELP, {
+  list,
+  show,
+  extend,
+  resize,
+  delete: remove,
+  networks,
+  purge,
+});
 
 /** For a command without an argument. An empty argument is an error instead, because it is usually an unset variable. */
 function findToken(flags: JoinUrlFlags): string {
@@ -145,15 +143,6 @@ function findToken(flags: JoinUrlFlags): string {
   throw new UsageError("missing token", {
     advice: "give its hash, its discovery URL or the token itself, or set QUORATE_JOIN_URL",
   });
-}
-
-function adminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
-  const installed = values.accessKeyFile === "" ? installedUnlessNamed(given) : installedIfReadable(given);
-  if (values.accessKeyFile === "" && installed === undefined)
-    throw new UsageError("missing --access-key-file", {
-      advice: "it needs a key from the service's --admin-key file",
-    });
-  return serviceClient(values, installed, true);
 }
 
 function manualOf(name: string, summary: string, example: string): Omit<Manual, "flags"> {
@@ -167,9 +156,4 @@ function manualOf(name: string, summary: string, example: string): Omit<Manual, 
 
 function nameOf({ hash, label }: TokenSummary): string {
   return label === undefined ? hash : `${hash} (${label})`;
-}
-
-function print({ json }: { readonly json: boolean }, value: unknown, text: string): void {
-  const lines = json ? JSON.stringify(value, undefined, 2).split("\n").map(printable) : [text];
-  process.stdout.write(`${lines.join("\n")}\n`);
 }

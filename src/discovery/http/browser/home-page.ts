@@ -75,7 +75,7 @@ export function gonePage(
   const detail =
     tombstone === undefined
       ? `It was not created here, or it expired long ago.${isSigned ? "" : " Check that the URL is complete: a generated token has 32 characters."}`
-      : html`This token ${tombstone.reason === "expired" ? "expired" : "was deleted"} on ${dateText(tombstone.at)}.`;
+      : html`This token ${tombstone.isEvicted ? "was evicted to make room" : tombstone.reason === "expired" ? "expired" : "was deleted"} on ${dateText(tombstone.at)}.`;
   if (isSigned)
     return {
       title,

@@ -30,6 +30,7 @@ import {
   renderScanNotice,
   SEARCH_LENGTH_MAX,
 } from "./list-page.ts";
+import { serveNetworks } from "./networks-page.ts";
 import { OverviewPage } from "./overview-page.ts";
 import { FILTERS, type ListQuery, searchStore, selectAttention } from "./select-tokens.ts";
 import { addSignIn } from "./sign-in.ts";
@@ -93,6 +94,7 @@ export function createConsole(services: HttpServices): App {
       ),
     ),
   );
+  app.on(["GET", "POST"], "/admin/networks", serveNetworks(services, page));
   app.post("/admin/list", (c) => search(services, c, getLinks(c)));
   app.get(
     "/admin/token",

@@ -6,6 +6,7 @@ import type { HttpContext, HttpEnv } from "../context.ts";
 const LINKS: readonly Link[] = [
   ["Overview", "admin"],
   ["Tokens", "admin/list"],
+  ["Networks", "admin/networks"],
   ["Documentation", "docs/"],
 ];
 

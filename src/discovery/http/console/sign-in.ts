@@ -14,7 +14,7 @@ import { endSession, readSession, type SessionKeys, startSession, verifySession 
 import { disabledPage, linkPage, signInPage } from "./sign-in-page.ts";
 
 /** The pages to which a sign-in may return. */
-const PLACE = /^admin\/(?:list|token)(?:\?[!-~]{0,2000})?$/;
+const PLACE = /^admin\/(?:list|networks|token)(?:\?[!-~]{0,2000})?$/;
 
 export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): void {
   const link = services.signInLink;

@@ -105,7 +105,7 @@ function refuseOccupied(file: string, purpose: Purpose): void {
 }
 
 /** SQLite keeps a tombstone in the row of its former cluster. */
-function placeholderFor({ token, at, createdFrom, idempotencyHash }: Tombstone): Cluster {
+function placeholderFor({ token, at, createdBy, createdFrom, idempotencyHash }: Tombstone): Cluster {
   const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
   return {
     token,
@@ -113,6 +113,7 @@ function placeholderFor({ token, at, createdFrom, idempotencyHash }: Tombstone):
     size: 1,
     createdIndex: 0,
     createdAt: at,
+    createdBy,
     createdFrom,
     idempotencyHash,
     members: [],

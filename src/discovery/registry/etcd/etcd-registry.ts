@@ -10,7 +10,7 @@ import {
   type Token,
   type Tombstone,
 } from "#discovery/rules/cluster.ts";
-import type { RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
+import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { hasCode } from "#lib/errors.ts";
@@ -25,12 +25,14 @@ import type {
   ExpiredTokens,
   Freshness,
   Registry,
+  StatePage,
   TokenRead,
   Updated,
 } from "../registry.ts";
 import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { EtcdUsage } from "./etcd-usage.ts";
+import { forgetTombstones } from "./forget-tombstones.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
@@ -210,8 +212,21 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  page({ cursor }: TokenQuery): Promise<ClusterPage> {
-    return readPage(this.#link.range, this.#link.layout, this.usage.bytes, cursor);
+  async page({ cursor }: TokenQuery): Promise<ClusterPage> {
+    const { states, next } = await this.scan(cursor);
+    return { clusters: states.filter(isCluster), next };
+  }
+
+  async scan(cursor: string | undefined): Promise<StatePage> {
+    const { tokens, next } = await readPage(this.#link.range, this.#link.layout, this.usage.bytes, cursor);
+    const forget: StatePage["forget"] = async (tombstones) => {
+      const stored = tombstones.flatMap((tombstone) => {
+        const found = tokens.find(({ record }) => record?.state === tombstone);
+        return found === undefined ? [] : [{ ...found, modRevision: found.pair.modRevision, tombstone }];
+      });
+      return (await forgetTombstones(this.#link, stored)).map(({ tombstone }) => tombstone);
+    };
+    return { states: tokens.flatMap(({ record }) => record?.state ?? []), next, forget };
   }
 
   cursorAfter({ token, isTokenLabel }: Cluster): string {

@@ -58,12 +58,8 @@ export class EtcdUsage extends Usage {
     return this.#stats;
   }
 
-  override get total(): number {
-    return super.total + this.#older.total + this.#newer.total;
-  }
-
-  override of(name: string): number {
-    return super.of(name) + this.#older.of(name) + this.#newer.of(name);
+  protected override get history(): readonly Tally[] {
+    return [this.#older, this.#newer];
   }
 
   /** A record does not name its writer, so each front end assumes that the client does the same at all others. */
@@ -106,6 +102,7 @@ export class EtcdUsage extends Usage {
 
   async #countAll(revision: number): Promise<void> {
     const held = new Tally();
+    this.pinned = new Tally();
     [this.held, this.health, this.#stats, this.#countedAt] = [held, new HealthTally(), NO_TOKENS, revision];
     try {
       for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {

@@ -3,9 +3,8 @@
 import type { Token } from "#discovery/rules/cluster.ts";
 import { refuseCursor } from "#discovery/rules/refusal.ts";
 import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
-import type { ClusterPage } from "../registry.ts";
 import type { Layout } from "./layout.ts";
-import { clusterIn, parseRecord, type TokenRecord } from "./token-record.ts";
+import { parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
 /** A page of the largest tokens has 200 MB and can time out. This many always fit in a call. */
@@ -52,7 +51,7 @@ export async function readPage(
   layout: Layout,
   registryBytes: number,
   cursor = "/",
-): Promise<ClusterPage> {
+): Promise<{ readonly tokens: readonly ScannedToken[]; readonly next: string | undefined }> {
   if (!cursor.startsWith("/")) refuseCursor();
   const { tokens } = layout;
   const first = cursor.slice(1);
@@ -61,7 +60,10 @@ export async function readPage(
   const { pairs, more } = await readSome(range, { key: tokens.key + first, end });
   const last = more ? pairs.at(-1) : undefined;
   return {
-    clusters: pairs.flatMap((pair) => clusterIn(parseRecord(layout.tokenOf(pair), pair.value)) ?? []),
+    tokens: pairs.map((pair) => {
+      const token = layout.tokenOf(pair);
+      return { token, pair, record: parseRecord(token, pair.value) };
+    }),
     next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(layout, last.key),
   };
 }

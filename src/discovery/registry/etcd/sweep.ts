@@ -1,11 +1,10 @@
 /** One run of housekeeping. The lock only avoids duplicate work: every write is a compare-and-swap on its token. */
 
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
-import type { HeldLock, Operation, Pair } from "#wire/etcd/keyspace.ts";
+import type { HeldLock, Pair } from "#wire/etcd/keyspace.ts";
 import type { ExpiredTokens } from "../registry.ts";
+import { forgetTombstones } from "./forget-tombstones.ts";
 import type { Schedule } from "./layout.ts";
-import { parseMeta } from "./meta.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import type { StoreLink } from "./store-link.ts";
 import { isUnreadable, type TokenReader, type TokenVersion } from "./token-reader.ts";
@@ -41,30 +40,8 @@ export class Sweep implements ExpiredTokens {
   }
 
   async forget(now: number, limit: number): Promise<number> {
-    const link = this.#link;
     const due = await this.#due("forget", now, limit);
-    if (due.length === 0) return 0;
-    await this.#raiseFloor(
-      due.flatMap(({ token, record }) => (isMintedToken(token) ? [] : (record?.index ?? []))),
-    );
-    const success = due.map(
-      ({ token, record, modRevision }): Operation => ({
-        type: "txn",
-        compare: [{ key: link.layout.token(token, record), modRevision }],
-        success: link.layout.operations(token, record, undefined),
-      }),
-    );
-    const { nested } = await link.write({ compare: [this.#lock.fence], success });
-    return nested.filter(({ succeeded }) => succeeded).length;
-  }
-
-  async #raiseFloor(indexes: readonly number[]): Promise<void> {
-    const link = this.#link;
-    if (indexes.length === 0) return;
-    await link.modify(link.layout.meta, (pair) => {
-      const meta = parseMeta(pair);
-      return { ...meta, indexFloor: Math.max(meta.indexFloor, ...indexes) };
-    });
+    return (await forgetTombstones(this.#link, due, [this.#lock.fence])).length;
   }
 
   async #due(schedule: Schedule, now: number, limit: number): Promise<DueToken[]> {

@@ -109,6 +109,8 @@ const tombstone = objectWith({
   reason: oneOf("expired", "deleted"),
   at: isTime,
   forgetAt: isTime,
+  isEvicted: optional(oneOf(true)),
+  createdBy: optional(isText),
   createdFrom: optional(isText),
   idempotencyHash: optional(isText),
   members: oneOf(undefined),

@@ -25,6 +25,7 @@ export interface ClusterRow {
   readonly gone_reason: "expired" | "deleted" | null;
   readonly gone_at: number | null;
   readonly forget_at: number | null;
+  readonly is_evicted: 1 | null;
   readonly is_token_label: 1 | null;
   readonly client_port: number | null;
   readonly srv_name: string | null;
@@ -131,6 +132,8 @@ export function toTombstone(row: ClusterRow): Tombstone | undefined {
     reason,
     at,
     forgetAt,
+    ...(row.is_evicted === 1 && { isEvicted: true }),
+    ...(row.created_by !== null && { createdBy: row.created_by }),
     createdFrom: row.created_from ?? undefined,
     ...(row.idempotency_hash !== null && { idempotencyHash: row.idempotency_hash }),
   };

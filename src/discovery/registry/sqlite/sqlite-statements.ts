@@ -32,6 +32,9 @@ export function prepareStatements(db: Database.Database) {
     setActivity: prepare<[string, string]>("INSERT OR REPLACE INTO activity VALUES (?, ?)"),
     probe: prepare<[number]>("UPDATE probe SET padding = randomblob(?)"),
     cluster: prepare<[number], ClusterRow>("SELECT * FROM clusters WHERE created_index = ?"),
+    clustersAfter: prepare<[number, number], ClusterRow>(
+      "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT ?",
+    ),
     token: prepare<[number], { token: Token }>("SELECT token FROM clusters WHERE created_index = ?"),
     tokenOfIdempotencyHash: prepare<[string], { token: Token }>(
       "SELECT token FROM clusters WHERE idempotency_hash = ?",
@@ -44,7 +47,7 @@ export function prepareStatements(db: Database.Database) {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: prepare<Values>(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, ?, ?, ?, ?, ?)",
+      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, ?, ?, ?, ?, ?, NULL)",
     ),
     seal: prepare<[number | null, number]>("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setExpiry: prepare<[number | null, number]>("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
@@ -65,8 +68,8 @@ export function prepareStatements(db: Database.Database) {
       "SELECT r.* FROM json_each(?) AS j CROSS JOIN removed_members AS r ON r.cluster = j.value",
     ),
     insertRemoved: prepare<Values>("INSERT INTO removed_members VALUES (?, ?, ?, ?, ?)"),
-    setTombstone: prepare<[string, number, number, number]>(
-      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL, refusals = NULL, signed = NULL WHERE created_index = ?",
+    setTombstone: prepare<[string, number, number, 1 | null, number]>(
+      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, is_evicted = ?, domain_path = NULL, refusals = NULL, signed = NULL WHERE created_index = ?",
     ),
     deleteMembers: prepare<[number]>("DELETE FROM members WHERE cluster = ?"),
     deleteRemoved: prepare<[number]>("DELETE FROM removed_members WHERE cluster = ?"),

@@ -5,13 +5,14 @@
 
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
-import type { Cluster, Member, Token, Tombstone } from "#discovery/rules/cluster.ts";
+import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Change, RejectedChangeError, type StoreStats } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
+import { saveMembers } from "./save-members.ts";
 import { explained, toEnvironmentError } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import {
@@ -32,6 +33,8 @@ import { TokenIndex } from "./token-index.ts";
 const PROBE_BYTES = 64 * 1024;
 /** A page of clusters ends once it has this many members. */
 const PAGE_MEMBERS = 2000;
+/** The rows that one step of a scan reads. */
+const SCAN_ROWS = 100;
 /** This many characters of signed messages count as one member. */
 const MEMBER_LENGTH = 200;
 
@@ -209,16 +212,35 @@ export class SqliteStore {
   }
 
   forget(now: number, limit: number): Promise<number> {
+    return settle(this.#path, () => this.#dropRows(this.#sql.expiredTombstones.all(now, limit)).length);
+  }
+
+  /** Drops the tombstones with these creation indexes before it returns. The result has those that still existed. */
+  forgetRows(indexes: readonly number[]): Promise<readonly number[]> {
+    return settle(this.#path, () => this.#dropRows(indexes.flatMap((it) => this.#sql.cluster.get(it) ?? [])));
+  }
+
+  #dropRows(rows: readonly ClusterRow[]): readonly number[] {
+    if (rows.length === 0) return [];
+    this.#transact(() => {
+      for (const { token, created_index } of rows) {
+        this.#sql.deleteCluster.run(created_index);
+        this.#tokens.drop(token, created_index);
+      }
+    });
+    for (const row of rows) this.#usage?.replaced(row.created_index, toTombstone(row), undefined);
+    return rows.map((row) => row.created_index);
+  }
+
+  /** Returns the next few rows with their creation indexes, including the tombstones of a custom token's earlier lives. */
+  scan(after: number): Promise<{ rows: Map<Cluster | Tombstone, number>; until: number | undefined }> {
     return settle(this.#path, () => {
-      const rows = this.#sql.expiredTombstones.all(now, limit);
-      this.#transact(() => {
-        for (const { token, created_index } of rows) {
-          this.#sql.deleteCluster.run(created_index);
-          this.#tokens.drop(token, created_index);
-        }
-      });
-      for (const row of rows) this.#usage?.replaced(row.created_index, toTombstone(row), undefined);
-      return rows.length;
+      const read = this.#sql.clustersAfter.all(after, SCAN_ROWS);
+      const page = this.#loadPage(read);
+      const tombstones = read.map(toTombstone);
+      const rows = new Map(page.map((cluster, at) => [tombstones[at] ?? cluster, cluster.createdIndex]));
+      const isLast = read.length < SCAN_ROWS && page.length === read.length;
+      return { rows, until: isLast ? undefined : page.at(-1)?.createdIndex };
     });
   }
 
@@ -348,7 +370,7 @@ export class SqliteStore {
     if (before?.refusals !== after.refusals)
       sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
     if (before?.signed !== after.signed) sql.setSigned.run(JSON.stringify(after.signed), after.createdIndex);
-    this.#saveMembers(after.createdIndex, before?.members ?? [], after.members);
+    saveMembers(sql, after.createdIndex, before?.members ?? [], after.members);
     for (const removed of after.removed.slice(before?.removed.length ?? 0))
       sql.insertRemoved.run(
         removed.removedIndex,
@@ -360,52 +382,11 @@ export class SqliteStore {
     return after.members.length - (before?.members.length ?? 0);
   }
 
-  /** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
-  #saveMembers(cluster: number, before: readonly Member[], after: readonly Member[]): void {
-    if (before === after || before.length + after.length === 0) return;
-    const sql = this.#sql;
-    const kept = new Set(after.map((member) => member.createdIndex));
-    const old = new Map(before.map((member) => [member.createdIndex, member]));
-    for (const member of before)
-      if (!kept.has(member.createdIndex)) sql.deleteMember.run(cluster, member.createdIndex);
-    for (const member of after) {
-      const previous = old.get(member.createdIndex);
-      if (previous === member) continue;
-      if (previous !== undefined) {
-        sql.updateMember.run(
-          member.id,
-          member.protocol,
-          member.discoveryUrl ?? null,
-          member.from,
-          member.answered ? 1 : 0,
-          member.connection ?? null,
-          cluster,
-          member.createdIndex,
-        );
-        continue;
-      }
-      sql.insertMember.run(
-        member.createdIndex,
-        cluster,
-        member.id,
-        member.value,
-        member.name,
-        JSON.stringify(member.peerUrls),
-        member.registeredAt,
-        member.from,
-        member.discoveryUrl ?? null,
-        member.answered ? 1 : 0,
-        member.protocol,
-        member.connection ?? null,
-      );
-    }
-  }
-
   /** Turns the row into a tombstone in place. Adjacent rows expire together, so this touches few pages. */
-  #retire(cluster: Cluster, { reason, at, forgetAt }: Tombstone): void {
+  #retire(cluster: Cluster, { reason, at, forgetAt, isEvicted }: Tombstone): void {
     if (cluster.members.length > 0) this.#sql.deleteMembers.run(cluster.createdIndex);
     if (cluster.removed.length > 0) this.#sql.deleteRemoved.run(cluster.createdIndex);
-    this.#sql.setTombstone.run(reason, at, forgetAt, cluster.createdIndex);
+    this.#sql.setTombstone.run(reason, at, forgetAt, isEvicted ? 1 : null, cluster.createdIndex);
   }
 
   /** Loads clusters until the page has PAGE_MEMBERS members. A query for each cluster would take ten times as long. */

@@ -28,7 +28,7 @@ test("scanning or paging through a large registry returns every token once", asy
   let cursor: string | undefined;
   do {
     const page = await readPage((query) => Promise.resolve(etcd.range(query)), layout, 1e9, cursor);
-    listed.push(...page.clusters.map(({ token }) => token));
+    listed.push(...page.tokens.map(({ token }) => token));
     cursor = page.next;
   } while (cursor !== undefined);
   expect(listed).toEqual(tokens.toSorted());

@@ -47,6 +47,8 @@ const ROUTES: HttpTable = [
   ["GET /about"],
   ["GET /.well-known/security.txt"],
   [`GET /admin/tokens?limit=${PAGE_TOKENS_MAX}`, ADMIN],
+  ["GET /admin/storage", ADMIN],
+  ["POST /admin/storage/purge?newer-than=1h", ADMIN],
   ["GET /admin/tokens/{token}", ADMIN],
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
   [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, refusal: 404 }],

@@ -1,0 +1,93 @@
+/** `quorate token networks` and `quorate token purge`: who uses a service's storage, and the deletion of tokens in bulk. */
+import { defineCommand, printNote } from "#cli/support/command.ts";
+import { LARGER_THAN, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { binarySize } from "#lib/bytes/binary-size.ts";
+import { UsageError } from "#lib/errors.ts";
+import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
+import { NETWORKS_MAX, selectNetworks, sumPurgeCounts } from "#wire/discovery/admin-api.ts";
+import { adminClient, COMMON_FLAGS, print } from "./admin-client.ts";
+import { table } from "./text.ts";
+
+export const networks = defineCommand({
+  flags: {
+    Filters: { limit: integer("stop after this many networks", 100, 1, NETWORKS_MAX) },
+    ...COMMON_FLAGS,
+  },
+  help: `quorate token networks: show which networks use the storage
+
+Usage: quorate token networks [FLAGS]
+
+A network is an IPv4 /24 or an IPv6 /48. Tokens that were created with a key are listed under that key.
+REJECTIONS counts the requests that this front end has rejected for lack of room since it started.
+`,
+  examples: ["quorate token networks --access-key-file admin.key"],
+  argumentWords: [],
+  async run(values, _, { given }) {
+    const use = await adminClient(values, given).showStorage(values.limit);
+    const rows = use.networks.map((it) => [it.network, binarySize(it.bytes), String(it.rejections)]);
+    const free = `${binarySize(use.free_bytes)} of ${binarySize(use.limit_bytes)} are free`;
+    print(values, use, `${table([["NETWORK", "STORAGE", "REJECTIONS"], ...rows])}\n\n${free}`);
+    return 0;
+  },
+});
+
+export const purge = defineCommand({
+  flags: {
+    Filters: { ...PURGE_FILTERS, "larger-than": LARGER_THAN },
+    Deletion: { yes: withoutVariable(boolean("delete the tokens, instead of only counting them")) },
+    ...COMMON_FLAGS,
+  },
+  help: `quorate token purge: delete tokens and tombstones by network, label or age
+
+Usage: quorate token purge [FLAGS]
+
+It only shows what it would delete, unless you add --yes. A token must match all filters.
+It keeps protected tokens unless you add --include-protected. A token is protected if it is new,
+is in the middle of a bootstrap, keeps reporting, owns a domain or was created with a key.
+A purge leaves no tombstone, so a running cluster creates its signed token again with its next report.
+`,
+  examples: [
+    "quorate token purge --network 203.0.113.0/24 --access-key-file admin.key",
+    "quorate token purge --larger-than 1024 --include-protected --yes --access-key-file admin.key",
+  ],
+  argumentWords: [],
+  async run(values, _, { given }) {
+    const { network, largerThan, label, olderThan, newerThan, includeProtected, yes } = values;
+    if ([network, largerThan, label, olderThan, newerThan].every((filter) => filter === undefined))
+      throw new UsageError("no filter is set, so this would delete every token", {
+        advice: "add --network, --larger-than, --label, --older-than or --newer-than",
+      });
+    const client = adminClient(values, given);
+    const counts = await client.purge({
+      networks:
+        largerThan === undefined
+          ? network
+          : selectNetworks(await client.showStorage(NETWORKS_MAX), largerThan * 1024, network),
+      label,
+      olderThanMs: olderThan,
+      newerThanMs: newerThan,
+      includeProtected,
+      confirm: yes,
+    });
+    const total = sumPurgeCounts(counts);
+    const rows = counts.map((it) => [
+      it.network,
+      ...[it.tokens, it.tombstones, it.protected].map(String),
+      binarySize(it.bytes),
+    ]);
+    const heads = ["NETWORK", "TOKENS", "TOMBSTONES", "PROTECTED", "STORAGE"];
+    const amount = `${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")} (${binarySize(total.bytes)})`;
+    const summary = yes ? `Deleted ${amount}` : `This would delete ${amount}. To do so, add --yes`;
+    print(
+      values,
+      counts,
+      rows.length === 0 ? "No token matches" : `${table([heads, ...rows])}\n\n${summary}`,
+    );
+    if (total.protected > 0)
+      printNote(
+        `this keeps ${plural(total.protected, "protected token")}; to delete those too, add --include-protected`,
+      );
+    return 0;
+  },
+});

@@ -1,0 +1,157 @@
+/** Decides which tokens give way when room is short. See "Eviction" in docs/internals/registry.md. Pure. */
+import { type Client, identifyClient } from "#lib/limits/client.ts";
+import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { type Cluster, hasRegistered, type Tombstone, votersOf } from "./cluster.ts";
+import { isCluster, isExpired } from "./cluster-rules.ts";
+import { getCreatorBytes, getPayer, hasAllFounders, isSignedDeletion } from "./stored-size.ts";
+
+const MINUTE_MS = 60_000;
+/** A new token waits this long for its first member. */
+const UNUSED_PROTECTED_MS = 15 * MINUTE_MS;
+/** A bootstrap that has begun waits this long for each further member. */
+const BOOTSTRAP_PROTECTED_MS = 24 * 60 * MINUTE_MS;
+/** A running cluster reports every five minutes. */
+const REPORT_PROTECTED_MS = 60 * MINUTE_MS;
+/** For this long after the last registration, the founders may still be reading the list of members. */
+const JUST_FOUNDED_MS = MINUTE_MS;
+/** The tombstone of an evicted token only explains the error, so it need not last. */
+export const EVICTED_KEPT_MS = 60 * MINUTE_MS;
+
+/** An address loses its tokens in this order. */
+const EVICTION_ORDER = ["tombstone", "unused", "used", "justFounded"] as const;
+type Evictable = (typeof EVICTION_ORDER)[number];
+export type Standing = Evictable | "protected";
+
+/** @param now Milliseconds since 1970. */
+export function judgeStanding(state: Cluster | Tombstone, now: number): Standing {
+  if (state.createdBy !== undefined) return "protected";
+  if (!isCluster(state)) {
+    // Until then, anybody could replay the token's last report or registrations.
+    const blocksReplays = isSignedDeletion(state) && now <= state.at + 2 * CLOCK_SKEW_MAX_MS;
+    return blocksReplays ? "protected" : "tombstone";
+  }
+  if (isExpired(state, now)) return "tombstone";
+  // Somebody else could claim the domain of an evicted token.
+  if (state.domain !== undefined) return "protected";
+  const { reportedAt, announcingUntil = 0 } = state.signed ?? {};
+  // A cluster without a quorum may only announce itself, and needs its token for the recovery.
+  if (reportedAt !== undefined)
+    return now - Math.max(reportedAt, announcingUntil) < REPORT_PROTECTED_MS ? "protected" : "used";
+  const founders = votersOf(state).filter(hasRegistered);
+  if (founders.length === 0) return now - state.createdAt < UNUSED_PROTECTED_MS ? "protected" : "unused";
+  const idleMs = now - Math.max(...founders.map(({ registeredAt }) => registeredAt));
+  if (state.signed === undefined && hasAllFounders(state))
+    return idleMs < JUST_FOUNDED_MS ? "justFounded" : "used";
+  return idleMs < BOOTSTRAP_PROTECTED_MS ? "protected" : "used";
+}
+
+/** The token counts as expired, so that a signed token's cluster can create it again with its next report. */
+export function toEvicted(cluster: Cluster, now: number, keptMs: number): Tombstone {
+  const { token, createdFrom, idempotencyHash } = cluster;
+  return {
+    token,
+    reason: "expired",
+    isEvicted: true,
+    at: now,
+    forgetAt: now + keptMs,
+    createdFrom,
+    ...(idempotencyHash && { idempotencyHash }),
+  };
+}
+
+/** A token as eviction sees it. */
+export interface Candidate extends Client {
+  readonly standing: Standing;
+  /** Only the bytes that the creator pays for, so that nobody can make another client's tokens heavy. */
+  readonly bytes: number;
+}
+
+export function toCandidate(state: Cluster | Tombstone, keepsHistory: boolean, now: number): Candidate {
+  const payer = getPayer(state);
+  return {
+    ...identifyClient(payer),
+    // The tokens of older releases name no creator, and must not be taken for those of one heavy network.
+    standing: payer === "" ? "protected" : judgeStanding(state, now),
+    bytes: getCreatorBytes(state, keepsHistory),
+  };
+}
+
+type BytesByStanding = Record<Standing, number>;
+
+/** Gets every token twice: `count` weighs the networks, and after `decide`, `take` picks the tokens. It keeps only sums. */
+export class EvictionPlan {
+  /** The bytes by network and address. */
+  readonly #held = new Map<string, Map<string, BytesByStanding>>();
+  /** The bytes that are still to be evicted from each network, and from each standing of each address. */
+  readonly #quotas = new Map<string, number>();
+
+  count({ network, address, standing, bytes }: Candidate): void {
+    const addresses = this.#held.get(network) ?? new Map<string, BytesByStanding>();
+    const held = addresses.get(address) ?? { tombstone: 0, unused: 0, used: 0, justFounded: 0, protected: 0 };
+    held[standing] += bytes;
+    this.#held.set(network, addresses.set(address, held));
+  }
+
+  /**
+   * Spreads the shortage over the heaviest networks, and each network's part over its heaviest addresses.
+   * @returns false if nothing can be evicted.
+   */
+  decide(shortage: number, ordinaryBytes: number): boolean {
+    const networks = Array.from(this.#held, ([name, byAddress]) => {
+      // Each address keeps an equal part of the ordinary amount, so a quiet one does not pay for its neighbour.
+      const addresses = Array.from(byAddress, ([address, held]) => {
+        const bytes = sum(Object.values(held));
+        const spare = Math.max(0, bytes - Math.max(held.protected, ordinaryBytes / byAddress.size));
+        return { address, held, bytes, spare };
+      });
+      const bytes = sum(addresses.map((it) => it.bytes));
+      const spare = Math.max(0, Math.min(sum(addresses.map((it) => it.spare)), bytes - ordinaryBytes));
+      return { name, addresses, bytes, spare };
+    });
+    for (const [network, networkQuota] of cutHeaviest(networks, shortage)) {
+      this.#quotas.set(network.name, networkQuota);
+      for (const [{ address, held }, addressQuota] of cutHeaviest(network.addresses, networkQuota)) {
+        let left = addressQuota;
+        for (const standing of EVICTION_ORDER) {
+          const quota = Math.min(left, held[standing]);
+          if (quota > 0) this.#quotas.set(`${address} ${standing}`, quota);
+          left -= quota;
+        }
+      }
+    }
+    return this.#quotas.size > 0;
+  }
+
+  /** Returns whether the token is to be evicted, and counts it if so. */
+  take({ network, address, standing, bytes }: Candidate): boolean {
+    const names = [network, `${address} ${standing}`];
+    if (names.some((name) => (this.#quotas.get(name) ?? 0) <= 0)) return false;
+    for (const name of names) this.#quotas.set(name, (this.#quotas.get(name) ?? 0) - bytes);
+    return true;
+  }
+}
+
+interface Holder {
+  readonly bytes: number;
+  /** The most bytes that it can lose. */
+  readonly spare: number;
+}
+
+/** Cuts all holders down to the highest common level that frees `wanted` bytes. @returns those that lose some, and how many. */
+function cutHeaviest<T extends Holder>(holders: readonly T[], wanted: number): (readonly [T, number])[] {
+  const getLoss = ({ bytes, spare }: Holder, level: number): number =>
+    Math.max(0, Math.min(spare, bytes - level));
+  const able = holders.filter(({ spare }) => spare > 0);
+  let low = 0;
+  let high = able.reduce((most, { bytes }) => Math.max(most, bytes), 0);
+  while (low < high) {
+    const level = Math.ceil((low + high) / 2);
+    if (able.reduce((freed, holder) => freed + getLoss(holder, level), 0) >= wanted) low = level;
+    else high = level - 1;
+  }
+  return able.map((holder) => [holder, getLoss(holder, low)] as const).filter(([, loss]) => loss > 0);
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, each) => total + each, 0);
+}

@@ -1,0 +1,54 @@
+/** Selects the tokens and tombstones that an operator deletes in bulk. Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import { identifyClient } from "#lib/limits/client.ts";
+import type { Cluster, Tombstone } from "./cluster.ts";
+import { isCluster } from "./cluster-rules.ts";
+import { judgeStanding } from "./eviction.ts";
+import { getPayer } from "./stored-size.ts";
+
+/** A token must match every filter that is set. */
+export interface PurgeQuery {
+  readonly networks?: readonly string[] | undefined;
+  /** A tombstone has no label. */
+  readonly label?: string | undefined;
+  /** A tombstone's age counts from the end of its token. */
+  readonly olderThanMs?: number | undefined;
+  readonly newerThanMs?: number | undefined;
+  readonly includesProtected: boolean;
+}
+
+/** @throws RefusedError bad_parameter if the query would select the whole registry. */
+export function checkPurgeQuery({ networks, label, olderThanMs, newerThanMs }: PurgeQuery): void {
+  if (networks !== undefined || label !== undefined || olderThanMs || newerThanMs !== undefined) return;
+  throw new RefusedError("bad_parameter", "no filter is set, so this would delete every token", {
+    advice: "choose networks, a label or an age",
+  });
+}
+
+/** @param now Milliseconds since 1970. @returns `kept` for a match that is protected, and undefined if it is no match. */
+export function judgePurge(
+  state: Cluster | Tombstone,
+  { networks, label, olderThanMs, newerThanMs, includesProtected }: PurgeQuery,
+  now: number,
+): "deleted" | "kept" | undefined {
+  const ageMs = now - (isCluster(state) ? state.createdAt : state.at);
+  const isMatch =
+    (networks === undefined || networks.includes(identifyClient(getPayer(state)).network)) &&
+    (label === undefined || (isCluster(state) && state.label === label)) &&
+    (olderThanMs === undefined || ageMs >= olderThanMs) &&
+    (newerThanMs === undefined || ageMs < newerThanMs);
+  if (!isMatch) return undefined;
+  const standing = judgeStanding(state, now);
+  return !includesProtected && (standing === "protected" || standing === "justFounded") ? "kept" : "deleted";
+}
+
+/** Parses networks with commas between them. An address is rejected, because it would select its neighbours too. */
+export function parseNetworks(given: string): readonly string[] {
+  return given.split(",").map((item) => {
+    const [address = "", bits] = item.trim().split("/");
+    const { network } = identifyClient(address);
+    if (network.endsWith(`/${bits}`)) return network;
+    const example = network.includes("/") ? network : "203.0.113.0/24";
+    throw new Error(`expected an IPv4 /24 or an IPv6 /48, such as ${example}`);
+  });
+}

@@ -1,0 +1,187 @@
+/**
+ * Frees storage before tokens expire: by itself when room is short (../rules/eviction.ts), and in bulk for an operator
+ * (../rules/purge.ts). Both read the registry a page at a time, so that requests are not delayed.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { EnvironmentError } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { addPurgeCounts, type PurgeCount, type PurgeResult } from "#wire/discovery/admin-api.ts";
+import type { Registry, StatePage } from "../registry/registry.ts";
+import { isOutage } from "../registry/store.ts";
+import type { Cluster, Tombstone } from "../rules/cluster.ts";
+import { isCluster } from "../rules/cluster-rules.ts";
+import { EVICTED_KEPT_MS, EvictionPlan, judgeStanding, toCandidate, toEvicted } from "../rules/eviction.ts";
+import { checkPurgeQuery, judgePurge, type PurgeQuery } from "../rules/purge.ts";
+import type { Caller } from "../rules/requests.ts";
+import type { EventLog } from "./event-log.ts";
+import type { StorageLimit } from "./storage-limit.ts";
+
+/** The check reads a few sums. It is frequent because a flood can use up a small registry's headroom in a second. */
+const CHECK_INTERVAL_MS = 250;
+/** The pause after a round, as a multiple of its duration. Eviction thus takes at most a fifth of the time. */
+const PAUSE_FACTOR = 4;
+/** One request of a purge reads this many pages. */
+const PURGE_PAGES_MAX = 20;
+
+export interface EvictorOptions {
+  readonly registry: Registry;
+  readonly storage: StorageLimit;
+  readonly events: EventLog;
+  readonly logger: Logger;
+  /** Milliseconds since 1970. */
+  readonly now: () => number;
+  /** Without this, only a call of `evict` starts a round. */
+  readonly isAutomatic: boolean;
+  /** Drops the tombstones whose time is up. */
+  readonly collectExpired: () => Promise<void>;
+}
+
+export class Evictor {
+  /** The evictions by this front end since its start. */
+  readonly evicted = { tokens: 0, tombstones: 0 };
+  readonly #options: EvictorOptions;
+  readonly #logger: Logger;
+  #timer: NodeJS.Timeout | undefined;
+  #running: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(options: EvictorOptions) {
+    this.#options = options;
+    this.#logger = options.logger.named("discovery/service/evictor");
+    if (options.isAutomatic) this.#checkAfter(CHECK_INTERVAL_MS);
+  }
+
+  /** Starts a round if room is short, or joins the running one. Never rejects, since the next round retries any failure. */
+  evict(): Promise<void> {
+    this.#running ??= this.#evict().finally(() => {
+      this.#running = undefined;
+    });
+    return this.#running;
+  }
+
+  /** Stops after the current page. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    await this.#running;
+  }
+
+  /**
+   * Deletes the matches in the next part of the registry, and leaves no tombstones.
+   * @param caller Without one, this only counts what it would delete.
+   * @throws RefusedError bad_parameter, bad_cursor.
+   */
+  async purge(query: PurgeQuery, cursor: string | undefined, caller?: Caller): Promise<PurgeResult> {
+    checkPurgeQuery(query);
+    const { registry, events, now, collectExpired } = this.#options;
+    const counts = new Map<string, PurgeCount>();
+    const count = (state: Cluster | Tombstone, isKept: boolean): void => {
+      const { network, bytes } = toCandidate(state, registry.usage.keepsHistory, now());
+      const none = { network, tokens: 0, tombstones: 0, protected: 0, bytes: 0 };
+      const field = isCluster(state) ? "tokens" : "tombstones";
+      addPurgeCounts(counts, [isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, bytes }]);
+    };
+    const isChosen = (state: Cluster | Tombstone): boolean => judgePurge(state, query, now()) === "deleted";
+    let next = cursor;
+    for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
+      const page = await registry.scan(next);
+      for (const state of page.states) if (judgePurge(state, query, now()) === "kept") count(state, true);
+      const chosen = page.states.filter(isChosen);
+      for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0)) {
+        count(state, false);
+        if (caller !== undefined && isCluster(state)) events.ended("token deleted", state, caller);
+      }
+      next = page.next;
+      if (next === undefined) break;
+      await nextTurn();
+    }
+    if (caller !== undefined) await collectExpired();
+    return { networks: [...counts.values()], next };
+  }
+
+  #checkAfter(ms: number): void {
+    if (this.#isStopped) return;
+    this.#timer = setTimeout(() => {
+      const startedAt = performance.now();
+      void this.evict().then(() =>
+        this.#checkAfter(Math.max(CHECK_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startedAt))),
+      );
+    }, ms).unref();
+  }
+
+  async #evict(): Promise<void> {
+    const { registry, storage } = this.#options;
+    if (storage.shortage === 0) return;
+    const before = { ...this.evicted };
+    try {
+      // The lock keeps several front ends from each freeing the whole shortage.
+      await registry.housekeep(() => this.#runRound());
+    } catch (error) {
+      if (!(error instanceof EnvironmentError)) logBug(this.#logger, "eviction", error);
+      else if (!this.#isStopped && !isOutage(error))
+        this.#logger.warn("could not finish evicting tokens", { error });
+    }
+    const tokens = this.evicted.tokens - before.tokens;
+    const tombstones = this.evicted.tombstones - before.tombstones;
+    if (tokens + tombstones === 0) return;
+    this.#logger.warn(
+      "the registry is short of room, so the heaviest networks lost tokens; see `quorate token networks`",
+      { tokens, tombstones },
+    );
+  }
+
+  async #runRound(): Promise<void> {
+    const { registry, storage, events, now } = this.#options;
+    const { keepsHistory } = registry.usage;
+    const plan = new EvictionPlan();
+    for await (const { states } of this.#readPages())
+      for (const state of states) plan.count(toCandidate(state, keepsHistory, now()));
+    if (!plan.decide(storage.shortage, storage.ordinaryBytes)) return;
+    const isUnchanged = (stored: Cluster, seen: Cluster): boolean => {
+      const standing = judgeStanding(stored, now());
+      return standing !== "protected" && standing === judgeStanding(seen, now());
+    };
+    for await (const page of this.#readPages()) {
+      const chosen = page.states.filter((state) => plan.take(toCandidate(state, keepsHistory, now())));
+      for (const state of await this.#delete(page, chosen, isUnchanged, EVICTED_KEPT_MS)) {
+        this.evicted[isCluster(state) ? "tokens" : "tombstones"]++;
+        if (isCluster(state)) events.ended("token evicted", state);
+      }
+    }
+  }
+
+  async *#readPages(): AsyncGenerator<StatePage> {
+    let cursor: string | undefined;
+    while (!this.#isStopped) {
+      const page = await this.#options.registry.scan(cursor);
+      yield page;
+      cursor = page.next;
+      if (cursor === undefined) return;
+      await nextTurn();
+    }
+  }
+
+  /**
+   * @param isStillChosen Runs inside the compare-and-swap, because a member may have registered since the page was read.
+   * @param keptMs The lifetime of the new tombstones.
+   * @returns the states that were deleted.
+   */
+  async #delete(
+    page: StatePage,
+    chosen: readonly (Cluster | Tombstone)[],
+    isStillChosen: (stored: Cluster, seen: Cluster) => boolean,
+    keptMs: number,
+  ): Promise<readonly (Cluster | Tombstone)[]> {
+    const { registry, now } = this.#options;
+    const forgotten = await page.forget(chosen.filter((state): state is Tombstone => !isCluster(state)));
+    const updates = chosen.filter(isCluster).map((seen) =>
+      registry.update<Cluster | undefined>(seen.token, (stored) => {
+        if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored, seen))
+          return { result: undefined };
+        return { result: stored, states: [toEvicted(stored, now(), keptMs)], events: 1 };
+      }),
+    );
+    return [...forgotten, ...(await Promise.all(updates)).flatMap(({ result }) => result ?? [])];
+  }
+}

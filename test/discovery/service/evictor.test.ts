@@ -1,0 +1,191 @@
+/** Strangers fill a real registry, and eviction or the operator makes room again. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { codeOf } from "#lib/errors.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
+import { sumPurgeCounts } from "#wire/discovery/admin-api.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
+import { connectionFrom, form, openHarness } from "../http/harness.ts";
+import { BASE_URL, HOUR_MS, longValueOf, NOW, request } from "../support/make.ts";
+import { DAY_MS, descriptor, report } from "../support/signed-messages.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const MIB = 1024 * 1024;
+const HONEST = "192.0.2.1";
+const OPERATOR = { from: "127.0.0.1", keyName: "ops" };
+
+const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", codeOf);
+
+async function open(options: Partial<DiscoveryOptions> = {}) {
+  const clock = { now: NOW };
+  const now = (): number => clock.now;
+  const registry = await openTestRegistry(temporaryFolder());
+  const settings = { registry, now, monotonicNow: now, storageBytesMax: 2 * MIB, gcIntervalMs: 0 };
+  const discovery = await createDiscovery({ ...settings, ...options });
+  onTestFinished(() => discovery.close());
+  const create = (from: string, size = 3, keyName?: string) =>
+    discovery.create({ size, baseUrl: BASE_URL, caller: { from, keyName } });
+  const send = (key: TokenKey, message: Unsigned, from: string) =>
+    discovery.accept(key.token as Token, {
+      ...verifyMessage(key.token, key.sign(message)),
+      from,
+      creator: () => ({ from }),
+    });
+  /** Fills the registry with unused tokens of 24 networks, and returns them. */
+  const flood = async (): Promise<Cluster[]> => {
+    const created: Cluster[] = [];
+    for (let network = 0; network < 24; network++) {
+      const attempts = Array.from({ length: 40 }, () => create(`198.51.${network}.1`).catch(() => []));
+      created.push(...(await Promise.all(attempts)).flat());
+    }
+    return created;
+  };
+  const isLive = async (token: string) => (await discovery.find(token as Token)).type === "live";
+  return { discovery, registry, clock, create, send, flood, isLive };
+}
+
+test("eviction frees room from the heaviest networks, and keeps protected tokens and those of light networks", async () => {
+  const { discovery, registry, clock, create, send, flood, isLive } = await open();
+  const heavy = "198.51.0.1";
+  const light = await create(HONEST);
+  const keyed = await create(heavy, 3, "ops");
+  const booting = await create(heavy);
+  await discovery.register(request(1, { token: booting.token }));
+  const key = new TokenKey();
+  await send(key, report(NOW, 1), heavy);
+  // A stranger's proxies make this token larger than an ordinary network, but do not count against its creator.
+  const burdened = await create(HONEST, 1);
+  await discovery.register(request(1, { token: burdened.token }));
+  for (let n = 2; n < 7; n++)
+    await getOutcome(discovery.register(request(n, { token: burdened.token, value: longValueOf(n) })));
+  const flooded = await flood();
+  await discovery.evictor.evict();
+  expect(discovery.evictor.evicted.tokens).toBe(0);
+
+  clock.now += HOUR_MS / 2;
+  const before = registry.usage.total;
+  await discovery.evictor.evict();
+  await expect.poll(() => registry.usage.total).toBeLessThan(before - 0.05 * MIB);
+  for (const { token } of [light, keyed, booting, burdened, key]) expect(await isLive(token)).toBe(true);
+  const found = await Promise.all(flooded.map(({ token }) => discovery.find(token)));
+  const tombstones = found.flatMap(
+    ({ tombstone }: { type: string; tombstone?: { token: Token } }) => tombstone ?? [],
+  );
+  expect(tombstones).toHaveLength(discovery.evictor.evicted.tokens);
+  await expect(discovery.register(request(1, { token: tombstones[0]?.token as Token }))).rejects.toThrow(
+    "this token was evicted",
+  );
+});
+
+test("nothing is evicted while there is room", async () => {
+  const { discovery, clock, create } = await open();
+  await Promise.allSettled(Array.from({ length: 60 }, () => create(HONEST)));
+  clock.now += HOUR_MS;
+  await discovery.evictor.evict();
+  expect(discovery.evictor.evicted).toEqual({ tokens: 0, tombstones: 0 });
+});
+
+test("eviction starts by itself", async () => {
+  const { discovery, clock, flood } = await open({ gcIntervalMs: HOUR_MS });
+  await flood();
+  clock.now += HOUR_MS;
+  await expect.poll(() => discovery.evictor.evicted.tokens, { timeout: 30_000 }).toBeGreaterThan(0);
+});
+
+test("a token whose first member registers after it was chosen is not evicted", async () => {
+  const { discovery, registry, clock, flood } = await open();
+  await flood();
+  clock.now += HOUR_MS;
+  const update = registry.update.bind(registry);
+  const register = new Set<Token>();
+  registry.update = async (token, decide) => {
+    if (!register.has(token)) {
+      register.add(token);
+      await discovery.register(request(1, { token }));
+    }
+    return update(token, decide);
+  };
+  await discovery.evictor.evict();
+  expect([register.size > 0, discovery.evictor.evicted.tokens]).toEqual([true, 0]);
+});
+
+test("a /48 and fifty /24 networks cannot block others with reports, in a registry of 16 MiB", async () => {
+  const { discovery, create, send } = await open({ storageBytesMax: 16 * MIB });
+  for (let network = 0; network <= 50; network++) {
+    let host = 0;
+    const attack = () => {
+      const from = network === 0 ? `2001:db8:1:${++host}::1` : `198.51.${network}.${++host}`;
+      return getOutcome(send(new TokenKey(), report(NOW, 1), from));
+    };
+    while ((await Promise.all([attack(), attack(), attack(), attack()])).includes("ok"));
+  }
+  expect(discovery.storage.free).toBeGreaterThan(4 * MIB);
+  await send(new TokenKey(), descriptor(NOW), HONEST);
+  const { token } = await create(HONEST);
+  for (const n of [1, 2, 3, 4]) await discovery.register(request(n, { token }));
+});
+
+test("a purge previews, keeps protected tokens, and deletes the tombstones of signed and custom tokens", async () => {
+  const { discovery, registry, clock, create, send, isLive } = await open();
+  const from = "198.51.0.1";
+  const key = new TokenKey();
+  await send(key, descriptor(NOW, { foundUntil: NOW + 300 * DAY_MS }), from);
+  await send(key, { purpose: "deletion", time: NOW }, from);
+  const custom = "discovery/a" as Token;
+  await discovery.createCustom(custom, 3, { caller: { from } });
+  await discovery.retire(custom);
+  const [unused, other, keyed] = await Promise.all([create(from), create(HONEST), create(from, 3, "ops")]);
+  clock.now += HOUR_MS;
+  const fresh = await create(from);
+  const query = { networks: ["198.51.0.0/24"], includesProtected: false };
+  const counts = { tokens: 1, tombstones: 2, protected: 1 };
+  const purge = async (...args: Parameters<typeof discovery.evictor.purge>) =>
+    sumPurgeCounts((await discovery.evictor.purge(...args)).networks);
+
+  expect(await purge(query, undefined)).toMatchObject(counts);
+  expect(await isLive(unused.token)).toBe(true);
+  expect(await purge(query, undefined, OPERATOR)).toMatchObject(counts);
+  for (const token of [key.token as Token, custom, unused.token])
+    expect(await discovery.find(token)).toMatchObject({ type: "unknown" });
+  expect(await isLive(fresh.token)).toBe(true);
+  await purge({ ...query, includesProtected: true }, undefined, OPERATOR);
+  const left = (await registry.scan(undefined)).states.map(({ token }) => token);
+  expect(new Set(left)).toEqual(new Set([other.token, keyed.token]));
+  expect((await discovery.createCustom(custom, 5)).created).toBe(true);
+  await expect(purge({ includesProtected: true }, undefined, OPERATOR)).rejects.toThrow("no filter is set");
+});
+
+test("an admin key creates tokens in a full registry, and the API and the console show who filled it and delete their tokens", async () => {
+  const key = "admin-secret-0123456789";
+  const adminKeyFile = join(temporaryFolder(), "admin");
+  writeFileSync(adminKeyFile, `ops ${key}`);
+  const { app } = await openHarness({ access: { adminKeyFile }, storageBytesMax: MIB });
+  const origin = "https://quorate.test";
+  const call = async (path: string, init: RequestInit = {}, from = HONEST) =>
+    app.request(origin + path, init, connectionFrom(from));
+  const admin = { headers: { Authorization: `Bearer ${key}` } };
+  for (let network = 0; network < 60; network++)
+    for (const size of [15, 1]) while ((await call(`/new?size=${size}`, {}, `198.51.${network}.1`)).ok);
+  expect([(await call("/new")).status, (await call("/new", admin)).status]).toEqual([429, 200]);
+  expect(await (await call("/admin/storage?limit=1", admin)).json()).toMatchObject({
+    networks: [{ network: "198.51.0.0/24", rejections: 2 }],
+  });
+  expect((await call("/admin/storage/purge?newer-than=1h", { method: "POST" })).status).toBe(401);
+
+  const signIn = await call("/admin/sign-in", { method: "POST", headers: { origin }, body: form({ key }) });
+  const headers = { origin, cookie: signIn.headers.get("set-cookie")?.split(";")[0] ?? "" };
+  const read = async (query: string) => (await call(`/admin/networks?${query}`, { headers })).text();
+  expect(await read("")).toContain("198.51.0.0/24");
+  expect(await read("preview&larger-than=20&label=")).toContain("protected tokens will be kept");
+  const preview = await read("preview&larger-than=20&include-protected=true");
+  const body = new URLSearchParams();
+  for (const [, name = "", value = ""] of preview.matchAll(/type="hidden" name="(.+?)" value="(.*?)"/g))
+    body.append(name, value);
+  expect((await call("/admin/networks", { method: "POST", headers, body })).status).toBe(303);
+  expect((await call("/new")).status).toBe(200);
+});
