@@ -1,6 +1,7 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
 
 import { joinHostPort } from "#lib/host-port.ts";
+import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -163,14 +164,14 @@ function startHttpAndGrpc(
   const rateLimit = new RateLimit(options.rateLimit);
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   let overClientLimit = 0;
-  const onClientLimit = (of: "connections" | "polls", client: string): void => {
+  const onClientLimit = (of: "connections" | "polls", ip: string, level: ClientLevel): void => {
     overClientLimit++;
     metrics.clientLimitRefusals.inc({ of });
-    const fields = { "remote-addr": client, of, "client-limit": clientLimit };
+    const fields = { "remote-addr": ip, of, [level]: identifyClient(ip)[level], "client-limit": clientLimit };
     warn("a client reached --client-limit; rejecting its new connections or requests", fields);
   };
   discovery.activity.include(() => ({ refused: rateLimit.refused + overClientLimit }));
-  const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
+  const polls = new OpenPolls(clientLimit, (ip, level) => onClientLimit("polls", ip, level));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
   const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit };
@@ -187,7 +188,7 @@ function startHttpAndGrpc(
     polls,
     clients,
     clientLimit,
-    onClientLimit: (client) => onClientLimit("connections", client),
+    onClientLimit: (ip, level) => onClientLimit("connections", ip, level),
     waitTimeoutMs: options.waitTimeoutMs,
     index: () => discovery.baseIndex,
     logger,

@@ -169,10 +169,12 @@ export class Access {
    */
   #limitGuess<T>(from: string, check: () => T | undefined): T | undefined {
     const seconds = this.#wrongAdminKeys.secondsUntil(from, performance.now());
-    if (seconds > 0)
-      throw new RetryLaterError("too_many_requests", "too many wrong keys from your address", seconds, {
+    if (seconds > 0) {
+      const level = this.#wrongAdminKeys.findEmptyLevel(from, performance.now());
+      throw new RetryLaterError("too_many_requests", `too many wrong keys from your ${level}`, seconds, {
         advice: `try again in ${seconds} s`,
       });
+    }
     const result = check();
     if (result === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
     return result;

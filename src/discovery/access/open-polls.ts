@@ -1,18 +1,15 @@
 /** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
+import type { ClientLevel } from "#lib/limits/client.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-
-/** The error for a client with too many open polls, watches and live pages. */
-export const TOO_MANY_WAIT =
-  "too many long polls and watches from your address (--client-limit); try again later";
 
 export class OpenPolls {
   readonly #open = new Set<() => void>();
   readonly #clients: PerClientLimit;
-  readonly #onLimit: (client: string) => void;
+  readonly #onLimit: (client: string, level: ClientLevel) => void;
   #isStopping = false;
 
-  /** @param clientMax The limit for each client. 0 disables it. */
-  constructor(clientMax: number, onLimit: (client: string) => void) {
+  /** @param clientMax The limit for each address. 0 disables it. */
+  constructor(clientMax: number, onLimit: (client: string, level: ClientLevel) => void) {
     this.#clients = new PerClientLimit(clientMax);
     this.#onLimit = onLimit;
   }
@@ -28,7 +25,7 @@ export class OpenPolls {
   add(client: string, end: () => void): (() => void) | undefined {
     const slots = this.#clients.of(client);
     if (!slots.take()) {
-      this.#onLimit(client);
+      this.#onLimit(client, slots.fullLevel ?? "address");
       return undefined;
     }
     if (this.#isStopping) queueMicrotask(end);
@@ -36,6 +33,12 @@ export class OpenPolls {
     return () => {
       if (this.#open.delete(end)) slots.release();
     };
+  }
+
+  /** Returns the error for a client that `add` has just rejected. */
+  describeLimit(client: string): string {
+    const level = this.#clients.of(client).fullLevel ?? "address";
+    return `too many long polls and watches from your ${level} (--client-limit); try again later`;
   }
 
   /** Ends all open polls. Polls that are added later end immediately. */

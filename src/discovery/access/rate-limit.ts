@@ -11,7 +11,7 @@ export class RateLimit {
   readonly #buckets: ClientBuckets;
   readonly #monotonicNow: () => number;
 
-  /** @param perSecond The rate for each client, and also its burst. 0 disables the limit. */
+  /** @param perSecond The rate for each address, and also its burst. 0 disables the limit. */
   constructor(perSecond: number, monotonicNow: () => number = () => performance.now()) {
     this.#buckets = new ClientBuckets({ burst: perSecond, perSecond, clientsMax: CLIENTS_MAX });
     this.#monotonicNow = monotonicNow;
@@ -19,10 +19,12 @@ export class RateLimit {
 
   /** Counts a request. @throws RetryLaterError too_many_requests. */
   admit(from: string): void {
-    const seconds = this.#buckets.take(from, this.#monotonicNow());
+    const now = this.#monotonicNow();
+    const seconds = this.#buckets.take(from, now);
     if (seconds === 0) return;
     this.refused++;
-    throw new RetryLaterError("too_many_requests", "too many new tokens from your address", seconds, {
+    const level = this.#buckets.findEmptyLevel(from, now);
+    throw new RetryLaterError("too_many_requests", `too many new tokens from your ${level}`, seconds, {
       advice: `try again in ${seconds} s`,
     });
   }

@@ -87,13 +87,13 @@ export const SERVE_FLAGS = {
       each: parseNetworkText,
     }),
     "rate-limit": integer(
-      "maximum new tokens per second per client address (IPv6: per /64); 0 is unlimited, and lets one network fill the registry",
+      "maximum new tokens per second per address (IPv6: /64), and ten times as many per network (/24 or /48); 0 is unlimited, and lets one network fill the registry",
       1000,
       0,
       1_000_000,
     ),
     "client-limit": integer(
-      "maximum open connections and long polls per client address (IPv6: per /64); 0 is unlimited",
+      "maximum open connections and long polls per address (IPv6: /64), and ten times as many per network (/24 or /48); 0 is unlimited",
       5000,
       0,
       1_000_000,
@@ -185,7 +185,7 @@ export const SERVE_FLAGS = {
       65_535,
     ),
     "dns-rate-limit": integer(
-      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited",
+      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /48); 0 is unlimited",
       0,
       0,
       10_000_000,

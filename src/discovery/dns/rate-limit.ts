@@ -9,6 +9,7 @@
  * so a race may allow one extra reply.
  */
 import { fnvOfText } from "#lib/bytes/fnv.ts";
+import { identifyNetwork } from "#lib/limits/client.ts";
 
 /** The most networks tracked. A full bucket needs no slot. When slots collide, one network's bucket is reset. */
 const SLOTS = 65_536;
@@ -46,7 +47,7 @@ export class ResponseRateLimiter {
   /** Returns whether the client may get a full reply. All threads must read `nowMs` from the same clock. */
   allow(address: string, nowMs: number): boolean {
     const { fullAt, networks } = this.#table;
-    const network = fnvOfText(networkOf(address), this.#table.seed);
+    const network = fnvOfText(identifyNetwork(address), this.#table.seed);
     const slot = this.#slotOf(network, nowMs);
     const known = networks[slot] === network ? (fullAt[slot] ?? 0) : 0;
     // The extra half reply absorbs floating-point error.
@@ -69,18 +70,4 @@ export class ResponseRateLimiter {
     if (networks[second] === network) return second;
     return (fullAt[first] ?? 0) <= nowMs ? first : second;
   }
-}
-
-/** Returns the /24 of an IPv4 or IPv4-mapped address, or the /56 of an IPv6 address. One site may own all of it. */
-export function networkOf(address: string): string {
-  if (!address.includes(":")) return address.slice(0, address.lastIndexOf("."));
-  const dotted = /^::ffff:(\d+\.\d+\.\d+)\.\d+$/i.exec(address);
-  if (dotted?.[1] !== undefined) return dotted[1];
-  const [head = "", tail] = (address.split("%", 1)[0] ?? "").split("::");
-  const before = head === "" ? [] : head.split(":");
-  const after = tail === undefined || tail === "" ? [] : tail.split(":");
-  const zeros = tail === undefined ? 0 : 8 - before.length - after.length;
-  const groups = [...before, ...Array.from({ length: zeros }, () => "0"), ...after].slice(0, 4);
-  const [a = 0, b = 0, c = 0, d = 0] = groups.map((group) => Number.parseInt(group, 16));
-  return `${a}:${b}:${c}:${d >> 8}`;
 }

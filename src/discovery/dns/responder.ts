@@ -1,6 +1,7 @@
 /** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
 
 import { randomInt } from "node:crypto";
+import { identifyNetwork } from "#lib/limits/client.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
@@ -16,7 +17,6 @@ import { MessageWriter, type Section } from "./message.ts";
 import { childLabel, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
-import { networkOf } from "./rate-limit.ts";
 import { RecordCache } from "./record-cache.ts";
 import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
@@ -116,7 +116,7 @@ export class Responder {
     const zone = zoneOf(this.zones, name);
     if (zone === undefined) return bareReply(query, message, RCODE.REFUSED);
     this.#misses++;
-    return this.#lookUp(query, message, bytesMax, zone, name, from && networkOf(from));
+    return this.#lookUp(query, message, bytesMax, zone, name, from && identifyNetwork(from));
   }
 
   zoneNamed(name: string): Zone | undefined {

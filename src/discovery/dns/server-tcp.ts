@@ -41,6 +41,9 @@ export const TCP_LIMITS: TcpLimits = {
   inFlightMax: 64,
 };
 
+/** A network gets this many times an address's connections. The usual ten times would be all connections. */
+const TCP_NETWORK_FACTOR = 4;
+
 interface Shared {
   readonly limits: TcpLimits;
   readonly answer: TcpHandler;
@@ -58,7 +61,7 @@ export class TcpServer {
 
   constructor(answer: TcpHandler, onError: (error: unknown) => void, limits: TcpLimits) {
     this.#shared = { limits, answer, onError, connections: new Set() };
-    this.#clients = new PerClientLimit(limits.connectionsPerClientMax);
+    this.#clients = new PerClientLimit(limits.connectionsPerClientMax, TCP_NETWORK_FACTOR);
     this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
     this.server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
   }

@@ -47,7 +47,7 @@ export interface DnsOptions extends Omit<ResponderOptions, "scopes"> {
   readonly listen: readonly HostPort[];
   /** Only warns of an address that is taken or not ready, as long as another one works. */
   readonly skipsUnusable?: boolean;
-  /** UDP replies per second for each client network (IPv4 /24, IPv6 /56). 0 disables the limit. */
+  /** UDP replies per second for each client network (IPv4 /24, IPv6 /48). 0 disables the limit. */
   readonly rateLimit: number;
   /** The number of UDP threads, capped at 1 without SO_REUSEPORT. 0 serves UDP on the main thread. */
   readonly udpThreads: number;

@@ -4,7 +4,6 @@
  */
 import { once } from "node:events";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { abortResponse } from "./connection-loss.ts";
@@ -52,11 +51,12 @@ export async function answerPoll(
     return v2Response(200, bodyOf(key, settled), index);
   }
 
-  const forget = services.polls.add(services.clients.addressOf(c), () => ended.abort());
+  const address = services.clients.addressOf(c);
+  const forget = services.polls.add(address, () => ended.abort());
   if (forget === undefined) {
     ended.abort();
     // A registered etcd retries after a 5xx, but exits on any other error.
-    throw new V2Refusal("unavailable", TOO_MANY_WAIT, { "Retry-After": "2" });
+    throw new V2Refusal("unavailable", services.polls.describeLimit(address), { "Retry-After": "2" });
   }
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({

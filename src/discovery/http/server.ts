@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { joinHostPort } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import { identifyClient } from "#lib/limits/client.ts";
+import type { ClientLevel } from "#lib/limits/client.ts";
 import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -41,8 +41,6 @@ const KEEP_ALIVE_MS = 75_000;
 const STALLED_MS = 60_000;
 /** The limit per listen address. Further connections are closed at once. An idle one costs about 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
-/** An IPv6 /48 has the connections of this many clients. One subscriber may own all of its 65,536 client networks. */
-const CLIENTS_PER_SITE = 10;
 
 /** The largest incoming gRPC message. A registration has a few hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
@@ -62,10 +60,10 @@ export interface HttpServerOptions {
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
   readonly clients: Pick<ClientAddresses, "directClientOf" | "forwardedFor" | "forwardedForCall">;
-  /** The most connections, and the most HTTP/2 requests, that one client may have open. 0 disables the limit. */
+  /** The most connections, and the most HTTP/2 requests, that one address may have open. 0 disables the limit. */
   readonly clientLimit: number;
   /** Called for each connection that exceeds `clientLimit`. */
-  readonly onClientLimit: (client: string) => void;
+  readonly onClientLimit: (ip: string, level: ClientLevel) => void;
   readonly grpcMethods: Methods;
   /** The longest time that a long poll stays open. The limit for stalled connections is extended by this time. */
   readonly waitTimeoutMs: number;
@@ -82,7 +80,6 @@ export class HttpServer {
   readonly #grpc: GrpcServer;
   readonly #split: Http2Splitter;
   readonly #connections: PerClientLimit;
-  readonly #siteConnections: PerClientLimit;
   readonly #listeners: Listener[] = [];
   #grpcClosed: Promise<void> | undefined;
 
@@ -109,7 +106,6 @@ export class HttpServer {
     this.#options = options;
     this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
     this.#connections = new PerClientLimit(options.clientLimit);
-    this.#siteConnections = new PerClientLimit(CLIENTS_PER_SITE * options.clientLimit);
     this.#http2 = new Http2Server({
       onRequest: respond,
       forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
@@ -205,17 +201,11 @@ export class HttpServer {
     const client = this.#options.clients.directClientOf(socket);
     if (client === undefined) return true;
     const slots = this.#connections.of(client);
-    const network = client.includes(":") ? identifyClient(client).network : undefined;
-    const site = network === undefined ? undefined : this.#siteConnections.of(network);
-    if (site?.isFull === true || !slots.take()) {
-      this.#options.onClientLimit(slots.isFull ? client : (network ?? client));
+    if (!slots.take()) {
+      this.#options.onClientLimit(client, slots.fullLevel ?? "address");
       return false;
     }
-    site?.take();
-    socket.once("close", () => {
-      slots.release();
-      site?.release();
-    });
+    socket.once("close", () => slots.release());
     return true;
   }
 }

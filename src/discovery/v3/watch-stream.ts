@@ -15,7 +15,6 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { TOO_MANY_WAIT } from "../access/open-polls.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Token } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
@@ -34,9 +33,7 @@ const EVENTS_MAX = 100;
 const PROGRESS_MS = 600_000;
 /** The watch ID in responses that concern the whole stream or a rejected watch. */
 const NO_ID = -1;
-/** The code must be Unavailable. After any other code, a waiting member repeats its watch in an endless loop. */
-const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
-/** Delays that error, because the client retries immediately. */
+/** Delays the error for a client at its limit, because the client retries immediately. */
 const REJECT_DELAY_MS = 2000;
 
 export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
@@ -85,10 +82,13 @@ export class TokenWatchStream {
   /** The stream counts towards `--client-limit`. */
   start(): void {
     const [stream, { clients, polls }] = [this.#stream, this.#services];
+    const address = clients.addressOfCall(stream.call);
     // This error makes the client reconnect and resume without missing an event.
-    this.#releaseSlot = polls.add(clients.addressOfCall(stream.call), () => this.fail(RPC_ERRORS.stopped));
+    this.#releaseSlot = polls.add(address, () => this.fail(RPC_ERRORS.stopped));
     if (this.#releaseSlot === undefined) {
-      setTimeout(() => this.fail(TOO_MANY), REJECT_DELAY_MS).unref();
+      // After any code but Unavailable, a waiting member repeats its watch in an endless loop.
+      const error = new RpcError(Code.unavailable, polls.describeLimit(address));
+      setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
       return;
     }
     stream.onMessage((request) => this.#request(request));

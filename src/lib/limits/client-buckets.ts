@@ -1,17 +1,17 @@
 /**
- * A token bucket for each client address. A client may spend its whole quota at once, and regains it gradually.
- * Times are milliseconds on a clock that never jumps.
+ * A token bucket for each address, and one of `NETWORK_FACTOR` times the size and rate for each network. A client may
+ * spend its whole quota at once, and regains it gradually. Times are milliseconds on a clock that never jumps.
  */
 import { LRUCache } from "lru-cache";
-import { clientKey } from "./per-client-limit.ts";
+import { type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
 export interface ClientQuota {
-  /** The size of a bucket. 0 means no limit. */
+  /** The size of an address's bucket. 0 means no limit. */
   readonly burst: number;
-  /** The tokens that a client regains each second. */
+  /** The tokens that an address regains each second. */
   readonly perSecond: number;
-  /** Beyond this number, the client that has been idle longest regains its whole quota. */
+  /** Beyond this number, the address or network that has been idle longest regains its whole quota. */
   readonly clientsMax: number;
 }
 
@@ -19,39 +19,68 @@ export interface ClientQuota {
 const TOLERANCE_SECONDS = 1e-9;
 
 export class ClientBuckets {
-  readonly quota: ClientQuota;
+  readonly #addresses: Buckets;
+  readonly #networks: Buckets;
+
+  constructor(quota: ClientQuota) {
+    this.#addresses = new Buckets(quota);
+    this.#networks = new Buckets({
+      ...quota,
+      burst: NETWORK_FACTOR * quota.burst,
+      perSecond: NETWORK_FACTOR * quota.perSecond,
+    });
+  }
+
+  /** Spends one token, if the client has one. @returns 0 if it had, otherwise the whole seconds until it has. */
+  take(ip: string, now: number): number {
+    const seconds = this.secondsUntil(ip, now);
+    if (seconds === 0) this.spend(ip, now, 1);
+    return seconds;
+  }
+
+  /** Returns the whole seconds until both the address and its network have a token, or 0 if they have one now. */
+  secondsUntil(ip: string, now: number): number {
+    const { address, network } = identifyClient(ip);
+    return Math.max(this.#addresses.secondsUntil(address, now), this.#networks.secondsUntil(network, now));
+  }
+
+  /** For a client that has to wait, returns the level to name in the error. */
+  findEmptyLevel(ip: string, now: number): ClientLevel {
+    return this.#addresses.secondsUntil(identifyClient(ip).address, now) > 0 ? "address" : "network";
+  }
+
+  /** Spends tokens even if the client has too few. It then waits longer for the next one. */
+  spend(ip: string, now: number, tokens: number): void {
+    const { address, network } = identifyClient(ip);
+    this.#addresses.spend(address, now, tokens);
+    this.#networks.spend(network, now, tokens);
+  }
+}
+
+/** The buckets of one level, by name. */
+class Buckets {
+  readonly #quota: ClientQuota;
   readonly #buckets: LRUCache<string, TokenBucket>;
 
   constructor(quota: ClientQuota) {
-    this.quota = quota;
+    this.#quota = quota;
     // The option `max` would allocate all entries at once.
     this.#buckets = new LRUCache({ maxSize: quota.clientsMax, sizeCalculation: () => 1 });
   }
 
-  /** Spends one token, if the client has one. @returns 0 if it had, otherwise the whole seconds until it has. */
-  take(address: string, now: number): number {
-    const seconds = this.secondsUntil(address, now);
-    if (seconds === 0) this.spend(address, now, 1);
-    return seconds;
+  secondsUntil(name: string, now: number): number {
+    const left = this.#buckets.get(name)?.tokensAt(now) ?? 1;
+    if (left >= 1) return 0;
+    return Math.max(0, Math.ceil((1 - left) / this.#quota.perSecond - TOLERANCE_SECONDS));
   }
 
-  /** Returns the whole seconds until the client has `tokens` tokens, or 0 if it has them now. */
-  secondsUntil(address: string, now: number, tokens = 1): number {
-    const left = this.#buckets.get(clientKey(address))?.tokensAt(now) ?? tokens;
-    if (left >= tokens) return 0;
-    return Math.max(0, Math.ceil((tokens - left) / this.quota.perSecond - TOLERANCE_SECONDS));
-  }
-
-  /** Spends tokens even if the client has too few. It then waits longer for the next one. */
-  spend(address: string, now: number, tokens: number): void {
-    const { burst, perSecond } = this.quota;
+  spend(name: string, now: number, tokens: number): void {
+    const { burst, perSecond } = this.#quota;
     if (burst === 0) return;
-    const client = clientKey(address);
-    let bucket = this.#buckets.get(client);
+    let bucket = this.#buckets.get(name);
     if (bucket === undefined) {
       bucket = new TokenBucket(burst, perSecond, now);
-      // An address from a header is a substring, which keeps the whole header in memory. Its clone does not.
-      this.#buckets.set(structuredClone(client), bucket);
+      this.#buckets.set(name, bucket);
     }
     bucket.take(now, tokens);
   }

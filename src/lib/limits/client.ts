@@ -9,6 +9,8 @@ export interface Client {
   readonly address: string;
 }
 
+export type ClientLevel = keyof Client;
+
 /** A network gets this many times the allowance of one address, unless a limit states another multiple. */
 export const NETWORK_FACTOR = 10;
 
@@ -26,6 +28,18 @@ export function identifyClient(ip: string): Client {
   if (cache.size === CACHED_MAX) cache.clear();
   cache.set(copy, client);
   return client;
+}
+
+/** Three groups as a socket prints them. The third is not 0, so the zeros that follow are the ones to abbreviate. */
+const IPV6_NETWORK = /^(?:(?:0|[1-9a-f][\da-f]{0,3}):){2}[1-9a-f][\da-f]{0,3}:/;
+const IPV4_NETWORK = /^(?:::ffff:)?(\d+\.\d+\.\d+\.)\d+$/;
+
+/** Returns the network of a socket's address. Forged UDP sources would defeat the cache, so it avoids the parser. */
+export function identifyNetwork(ip: string): string {
+  const ipv4 = IPV4_NETWORK.exec(ip)?.[1];
+  if (ipv4 !== undefined) return `${ipv4}0/24`;
+  const ipv6 = IPV6_NETWORK.exec(ip)?.[0];
+  return ipv6 === undefined ? identifyClient(ip).network : `${ipv6}:/48`;
 }
 
 function parseClient(ip: string): Client {

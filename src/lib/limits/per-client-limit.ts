@@ -1,55 +1,46 @@
-/** Limits each client's share of a resource, so that one address cannot exhaust it. Pure. */
-import ipaddr from "ipaddr.js";
+/** Limits each client's share of a resource, so that neither one address nor one network can exhaust it. Pure. */
+import { type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
+import { ClientTally } from "./client-tally.ts";
 
 /** One client's share. */
 export interface ClientSlots {
-  readonly isFull: boolean;
+  /** The level that has reached its limit, or undefined if a slot is free. */
+  readonly fullLevel: ClientLevel | undefined;
   /** Returns false if the client is at its limit. Each slot taken must be released exactly once. */
   take(): boolean;
   release(): void;
 }
 
 export class PerClientLimit {
-  readonly #max: number;
-  /** The slots in use, by client. Clients without any are removed. */
-  readonly #taken = new Map<string, number>();
+  readonly #addressMax: number;
+  readonly #networkMax: number;
+  readonly #taken = new ClientTally();
 
-  /** @param max The number of slots per client, or 0 for no limit. */
-  constructor(max: number) {
-    this.#max = max === 0 ? Number.POSITIVE_INFINITY : max;
+  /** @param addressMax The number of slots per address, or 0 for no limit. */
+  constructor(addressMax: number, networkFactor = NETWORK_FACTOR) {
+    this.#addressMax = addressMax === 0 ? Number.POSITIVE_INFINITY : addressMax;
+    this.#networkMax = networkFactor * this.#addressMax;
   }
 
-  of(address: string): ClientSlots {
+  of(ip: string): ClientSlots {
+    const client = identifyClient(ip);
     const taken = this.#taken;
-    const max = this.#max;
-    const client = clientKey(address);
-    const count = (): number => taken.get(client) ?? 0;
+    const findFullLevel = (): ClientLevel | undefined => {
+      if (taken.get(client, "address") >= this.#addressMax) return "address";
+      return taken.get(client, "network") >= this.#networkMax ? "network" : undefined;
+    };
     return {
-      get isFull() {
-        return count() >= max;
+      get fullLevel() {
+        return findFullLevel();
       },
       take() {
-        const before = count();
-        if (before >= max) return false;
-        taken.set(client, before + 1);
+        if (findFullLevel() !== undefined) return false;
+        taken.add(client, 1);
         return true;
       },
       release() {
-        const left = count() - 1;
-        if (left > 0) taken.set(client, left);
-        else taken.delete(client);
+        taken.add(client, -1);
       },
     };
   }
-}
-
-/** Identifies an IPv6 client by its /64, because it can choose any address in that network. */
-export function clientKey(address: string): string {
-  if (!address.includes(":") || !ipaddr.IPv6.isValid(address)) return address;
-  const parsed = ipaddr.process(address);
-  if (parsed instanceof ipaddr.IPv4) return parsed.toString();
-  return parsed.parts
-    .slice(0, 4)
-    .map((part) => part.toString(16))
-    .join(":");
 }

@@ -1,9 +1,11 @@
 /**
- * Decides when a response may be built. A response needs its own size, plus as much free room as its client and its
- * connection already hold. One address therefore gets half of the room at most, one connection a third, and the rest
- * stays free for others. Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
- * Switches" (1998).
+ * Decides when a response may be built. A response needs its own size, plus as much free room as its address and its
+ * connection already hold, or as its network holds beyond half of the room. One connection therefore gets a third of the
+ * room, one address half, and one network about three quarters. The rest stays free for others.
+ * Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches" (1998).
  */
+import type { Client } from "./client.ts";
+import { ClientTally } from "./client-tally.ts";
 
 /** Every waiting request has a small debt. A connection that holds less may always have a response of this size. */
 export const SMALL_BYTES = 16_384;
@@ -13,7 +15,7 @@ const SMALL_SHARE = 0.75;
 const OVERRUN_SHARE = 1.125;
 
 export interface Holder {
-  readonly client: string;
+  readonly client: Client;
   /** The connection's debt and reservations. Only the room changes it. */
   heldBytes: number;
 }
@@ -28,27 +30,10 @@ export interface Waiter {
   readonly run: () => void;
 }
 
-/** Amounts by client, with their total. */
-class Tally {
-  total = 0;
-  readonly #amounts = new Map<string, number>();
-
-  of(client: string): number {
-    return this.#amounts.get(client) ?? 0;
-  }
-
-  add(client: string, change: number): void {
-    const amount = this.of(client) + change;
-    if (amount === 0) this.#amounts.delete(client);
-    else this.#amounts.set(client, amount);
-    this.total += change;
-  }
-}
-
 export class ResponseRoom {
   readonly #roomBytes: number;
-  readonly #held = new Tally();
-  readonly #waitingRequests = new Tally();
+  readonly #held = new ClientTally();
+  readonly #waitingRequests = new ClientTally();
   /** In round-robin order. */
   readonly #queues = new Map<Holder, Set<Waiter>>();
   #isScheduled = false;
@@ -74,23 +59,30 @@ export class ResponseRoom {
     if (bytes < SMALL_BYTES) return this.fits(holder, bytes);
     const waiting = this.#waitingRequests;
     const isOverrun = waiting.total > this.#roomBytes * OVERRUN_SHARE;
-    return !isOverrun && waiting.of(holder.client) === 0 && this.fits(holder, bytes);
+    return !isOverrun && waiting.get(holder.client, "address") === 0 && this.fits(holder, bytes);
   }
 
   /** Waiting requests have a room of their own, which is shared by the same rule. */
   mayWait({ client }: Holder): boolean {
-    return this.#waitingRequests.total + this.#waitingRequests.of(client) < this.#roomBytes;
+    return this.#waitingRequests.total + this.#getSpareBytes(this.#waitingRequests, client) < this.#roomBytes;
   }
 
   hasWaitersBeside(holder: Holder): boolean {
     return this.#queues.size > (this.#queues.has(holder) ? 1 : 0);
   }
 
-  /** Returns a test for whether a connection's client holds more than some client that waits now. */
+  /** Returns a test for whether a connection's network holds more than a waiting one, or its address more than a waiting neighbour. */
   crowdsOut(): (holder: Holder) => boolean {
-    let least = Number.POSITIVE_INFINITY;
-    for (const { client } of this.#queues.keys()) least = Math.min(least, this.#held.of(client));
-    return ({ client }) => this.#held.of(client) > least;
+    const held = this.#held;
+    let leastOfNetworks = Number.POSITIVE_INFINITY;
+    const leastInNetwork = new Map<string, number>();
+    const getLeast = ({ network }: Client): number => leastInNetwork.get(network) ?? Number.POSITIVE_INFINITY;
+    for (const { client } of this.#queues.keys()) {
+      leastOfNetworks = Math.min(leastOfNetworks, held.get(client, "network"));
+      leastInNetwork.set(client.network, Math.min(getLeast(client), held.get(client, "address")));
+    }
+    return ({ client }) =>
+      held.get(client, "network") > leastOfNetworks || held.get(client, "address") > getLeast(client);
   }
 
   wait(waiter: Waiter): void {
@@ -115,7 +107,14 @@ export class ResponseRoom {
     if (bytes < SMALL_BYTES) return heldBytes < SMALL_BYTES || total < this.#roomBytes * SMALL_SHARE;
     // The largest responses would otherwise wait until nobody holds anything.
     const needed = Math.min(bytes, this.#roomBytes / 2);
-    return total + this.#held.of(client) + heldBytes + needed <= this.#roomBytes;
+    return total + this.#getSpareBytes(this.#held, client, heldBytes) + needed <= this.#roomBytes;
+  }
+
+  /** Returns the room that a client must leave free for others. @param connectionBytes Its connection's own amount. */
+  #getSpareBytes(tally: ClientTally, client: Client, connectionBytes = 0): number {
+    // One address may hold half of the room, and that must not count against its neighbours.
+    const forNetwork = tally.get(client, "network") - this.#roomBytes / 2;
+    return Math.max(tally.get(client, "address") + connectionBytes, forNetwork);
   }
 
   #schedule(): void {
@@ -130,9 +129,10 @@ export class ResponseRoom {
     const blocked = new Set<string>();
     for (const [holder, queue] of this.#queues) {
       const [waiter] = queue;
-      if (waiter === undefined || (waiter.bytes >= SMALL_BYTES && blocked.has(holder.client))) continue;
+      if (waiter === undefined || (waiter.bytes >= SMALL_BYTES && blocked.has(holder.client.address)))
+        continue;
       if (!this.fits(holder, waiter.bytes)) {
-        blocked.add(holder.client);
+        blocked.add(holder.client.address);
         continue;
       }
       this.cancel(waiter);

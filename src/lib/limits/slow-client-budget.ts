@@ -1,12 +1,12 @@
 /**
  * One memory budget for all bytes that wait for clients, over all protocols: responses that a client has not read, and
- * requests that it has not finished. These bytes are the debt of a connection. When the total is too high, the client
+ * requests that it has not finished. These bytes are the debt of a connection. When the total is too high, the network
  * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
  */
 import type { Socket } from "node:net";
 import type { Logger } from "../log/logger.ts";
 import { throttledLog } from "../log/throttled-log.ts";
-import { clientKey } from "./per-client-limit.ts";
+import { type Client, type ClientLevel, identifyClient } from "./client.ts";
 import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
 import { transferredBytes } from "./transferred-bytes.ts";
 
@@ -150,19 +150,23 @@ export class SlowClientBudget {
   }
 }
 
-/** Orders connections so that the next one is always the largest of the client with the largest remaining debt. */
+/** Orders connections so that the next one is always the largest of the largest address of the largest remaining network. */
 function largestFirst(candidates: readonly Account[]): Account[] {
+  const bySize = candidates.filter(({ bytes }) => bytes > 0).toSorted((a, b) => a.bytes - b.bytes);
+  return sortByRunningDebt(sortByRunningDebt(bySize, "address"), "network").toReversed();
+}
+
+/** Sorts connections by their own debt plus that of the earlier connections of the same address or network. */
+function sortByRunningDebt(ordered: readonly Account[], level: ClientLevel): Account[] {
   const debts = new Map<string, number>();
-  return candidates
-    .filter(({ bytes }) => bytes > 0)
-    .toSorted((a, b) => a.bytes - b.bytes)
+  return ordered
     .map((account) => {
-      const { client } = account;
-      const remaining = (debts.get(client) ?? 0) + account.bytes;
-      debts.set(client, remaining);
-      return { account, remaining };
+      const name = account.client[level];
+      const debt = (debts.get(name) ?? 0) + account.bytes;
+      debts.set(name, debt);
+      return { account, debt };
     })
-    .toSorted((a, b) => b.remaining - a.remaining)
+    .toSorted((a, b) => a.debt - b.debt)
     .map(({ account }) => account);
 }
 
@@ -184,15 +188,15 @@ export class Account {
   readonly #readings = new Map<() => number, { bytes: number; readonly takesRoom: boolean }>();
   #transferredBytes = 0;
   #idleSweeps = 0;
-  #client: string | undefined;
+  #client: Client | undefined;
 
   constructor(budget: SlowClientBudget, socket: Socket) {
     this.budget = budget;
     this.socket = socket;
   }
 
-  get client(): string {
-    this.#client ??= clientKey(this.socket.remoteAddress ?? "");
+  get client(): Client {
+    this.#client ??= identifyClient(this.socket.remoteAddress ?? "");
     return this.#client;
   }
 

@@ -5,29 +5,38 @@
 
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { must } from "#lib/assert.ts";
 import { rawOfText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { ApiError } from "../replica/api-error.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
-/** The limit on queued hash operations. Beyond it, only a client without any may add one. */
+/** The limit on queued hash operations. Beyond it, only an address without any may add one. */
 const WAITING_MAX = 128;
+/** The limit on one network's addresses with queued operations. Every machine of an IPv4 /24 fits. */
+const NETWORK_ADDRESSES_MAX = 256;
 /** The limit on cached passwords. */
 const REMEMBERED_MAX = 1000;
 const REMEMBERED_MS = 10 * 60 * 1000;
 
 const stopped = (): ApiError => new ApiError("stopped", "etcdserver: server stopped");
 
-/** The process's waiting hashes, by client. They run one at a time, because the log's writes share the thread pool. */
-const queues = new Map<object, (() => Promise<void>)[]>();
+type Queue = (() => Promise<void>)[];
 
-/** Serves the clients in rotation, so that one that guesses passwords delays a login by one hash. */
+/** The process's waiting hashes, by network and address. They run one at a time, because the log's writes share the thread pool. */
+const networks = new Map<object, Map<object, Queue>>();
+
+/** Serves the networks in rotation, and each one's addresses likewise, so that guessing delays a login by one hash. */
 async function runQueues(): Promise<void> {
-  for (const [client, queue] of queues) {
+  for (const [network, addresses] of networks) {
+    const [first] = addresses;
+    const [address, queue] = must(first, () => "a network without waiting hashes is in the rotation");
     await queue.shift()?.();
-    queues.delete(client);
-    if (queue.length > 0) queues.set(client, queue);
+    addresses.delete(address);
+    if (queue.length > 0) addresses.set(address, queue);
+    networks.delete(network);
+    if (addresses.size > 0) networks.set(network, addresses);
   }
 }
 
@@ -70,13 +79,16 @@ export class Passwords {
 
   #enqueue<T>({ client }: Lane, work: () => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(stopped());
-    if (this.#waiting.size >= WAITING_MAX && queues.has(client))
+    const addresses = networks.get(client.network) ?? new Map<object, Queue>();
+    const hasItsShare = addresses.has(client) || addresses.size >= NETWORK_ADDRESSES_MAX;
+    if (this.#waiting.size >= WAITING_MAX && hasItsShare)
       return Promise.reject(new ApiError("tooManyRequests", "etcdserver: too many requests"));
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);
-      const isIdle = queues.size === 0;
-      const queue = queues.get(client) ?? [];
-      queues.set(client, queue);
+      const isIdle = networks.size === 0;
+      const queue = addresses.get(client) ?? [];
+      addresses.set(client, queue);
+      networks.set(client.network, addresses);
       queue.push(async () => {
         try {
           if (!this.#isClosed) resolve(await work());

@@ -15,8 +15,9 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
+import { identifyClient } from "#lib/limits/client.ts";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
-import { type ClientSlots, clientKey } from "#lib/limits/per-client-limit.ts";
+import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { assignLane, laneOf } from "#lib/limits/scheduler.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -34,7 +35,7 @@ const SESSION_MEGABYTES_MAX = 4;
  * each, and its own limit starts again with every connection.
  */
 const ABANDONED = { burst: 500, perSecond: 50, clientsMax: 10_000 };
-/** How many clients over that limit are remembered, and for how many milliseconds. */
+/** How many addresses and networks over that limit are remembered, and for how many milliseconds. */
 const FLOODERS = { max: 10_000, ttl: 60_000 };
 /** How long a client has to close its connection after GOAWAY. */
 const LINGER_MS = 2000;
@@ -89,14 +90,15 @@ export class Http2Server {
 
   /** Takes over an unread connection. */
   serve(socket: Socket): void {
-    const client = clientKey(socket.remoteAddress ?? "");
-    if (this.#options.onFlood !== undefined && this.#flooders.has(client)) {
+    const ip = socket.remoteAddress ?? "";
+    const { address, network } = identifyClient(ip);
+    if (this.#options.onFlood !== undefined && (this.#flooders.has(address) || this.#flooders.has(network))) {
       this.#options.onFlood(socket);
       return;
     }
     // HTTP/2 cannot work over a half-closed connection.
     socket.allowHalfOpen = false;
-    const onSession = (session: ServerHttp2Session): void => this.#onSession(session, socket, client);
+    const onSession = (session: ServerHttp2Session): void => this.#onSession(session, socket, ip);
     this.#server.once("session", onSession);
     this.#server.emit("connection", socket);
     // Node creates no session for a TLS client that did not choose h2, and the next session belongs to another socket.
@@ -109,13 +111,13 @@ export class Http2Server {
     for (const close of this.#closers) close();
   }
 
-  #onSession(session: ServerHttp2Session, socket: Socket, client: string): void {
+  #onSession(session: ServerHttp2Session, socket: Socket, ip: string): void {
     this.#connections.set(session, { socket, slots: this.#options.slotsOf?.(socket) });
     const close = closeWhenIdle(session, socket, this.#options);
     session.on("stream", (stream) =>
       stream.once("close", () => {
         const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
-        if (isAbandoned && !this.#countAbandoned(client)) close();
+        if (isAbandoned && !this.#countAbandoned(ip)) close();
       }),
     );
     this.#closers.add(close);
@@ -149,9 +151,10 @@ export class Http2Server {
   }
 
   /** @returns false if the client has abandoned too many requests. */
-  #countAbandoned(client: string): boolean {
-    if (this.#abandoned.take(client, performance.now()) === 0) return true;
-    this.#flooders.set(client, true);
+  #countAbandoned(ip: string): boolean {
+    const now = performance.now();
+    if (this.#abandoned.take(ip, now) === 0) return true;
+    this.#flooders.set(identifyClient(ip)[this.#abandoned.findEmptyLevel(ip, now)], true);
     return false;
   }
 }

@@ -10,5 +10,12 @@ test("a poll that ends twice frees only its own place", () => {
   release?.();
   release?.();
   expect([add(), add(), polls.size]).toEqual([expect.any(Function), undefined, 2]);
-  expect(onLimit.mock.calls).toEqual([["10.0.0.1"]]);
+  expect(onLimit.mock.calls).toEqual([["10.0.0.1", "address"]]);
+});
+
+test("the error says whether the address or its network has too many polls", () => {
+  const polls = new OpenPolls(1, () => undefined);
+  for (let n = 0; n < 10; n++) polls.add(`10.0.0.${n}`, () => undefined);
+  expect(polls.describeLimit("10.0.0.1")).toContain("from your address");
+  expect(polls.describeLimit("10.0.0.99")).toContain("from your network");
 });

@@ -1,6 +1,6 @@
 import { encode } from "dns-packet";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createRateTable, networkOf, ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createRateTable, ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
 import { createStats, rateLimited } from "#discovery/dns/serving.ts";
 
 const limiterOf = (perSecond: number, places?: number): ResponseRateLimiter =>
@@ -29,7 +29,8 @@ test("addresses in one network share a limit, and different networks do not", ()
   expect(allowed(limiter, "192.0.3.1", 9, 0)).toBe(2);
   expect(allowed(limiter, "2001:db8:0:1::1", 9, 0)).toBe(2);
   expect(allowed(limiter, "2001:db8:0:2::1", 9, 0)).toBe(0);
-  expect(allowed(limiter, "2001:db8:0:101::1", 9, 0)).toBe(2);
+  expect(allowed(limiter, "2001:db8:0:101::1", 9, 0)).toBe(0);
+  expect(allowed(limiter, "2001:db8:1::1", 9, 0)).toBe(2);
 });
 
 test.each([1, 3, 7, 30, 999])("a limit of %d per second allows exactly that burst", (perSecond) => {
@@ -64,21 +65,6 @@ test("threads that share a table share a network's limit", () => {
   const table = createRateTable(1);
   const [one, other] = [new ResponseRateLimiter(4, table), new ResponseRateLimiter(4, table)];
   expect(allowed(one, "192.0.2.1", 3, 0) + allowed(other, "192.0.2.2", 3, 0)).toBe(4);
-});
-
-describe("networkOf", () => {
-  test.each([
-    ["192.0.2.77", "192.0.2"],
-    ["::ffff:192.0.2.77", "192.0.2"],
-    ["2001:db8:aaaa:bbcc:1:2:3:4", "8193:3512:43690:187"],
-    ["2001:db8::1", "8193:3512:0:0"],
-    ["1::2:3:4:5:6:7", "1:0:2:0"],
-    ["fe80::1%eth0", "65152:0:0:0"],
-    ["::1", "0:0:0:0"],
-    ["::", "0:0:0:0"],
-  ])("maps %s to %s", (address, network) => {
-    expect(networkOf(address)).toBe(network);
-  });
 });
 
 test("a flood gets only 5,000 truncated replies a second, and other networks still get their answers", () => {

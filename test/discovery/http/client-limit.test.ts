@@ -39,7 +39,7 @@ test("a client at its connection limit is rejected until it closes one, and othe
   await expect.poll(() => ask(connectFrom("127.0.0.2", port)), { interval: 5 }).toBe("HTTP/1.1 200 OK");
 });
 
-test("the clients of an IPv6 /48 share ten times --client-limit, and those of an IPv4 /24 do not", async () => {
+test("the addresses of an IPv6 /48 or an IPv4 /24 share ten times --client-limit", async () => {
   let client = "";
   const clients = {
     directClientOf: () => client,
@@ -56,7 +56,8 @@ test("the clients of an IPv6 /48 share ten times --client-limit, and those of an
   for (let at = 1; at < 10; at++) expect(await askAs(`2001:db8:1:${at}00::1`)).toBe("HTTP/1.1 200 OK");
   expect(await askAs("2001:db8:1:ffff::1")).toBeUndefined();
   expect(await askAs("2001:db8:2::1")).toBe("HTTP/1.1 200 OK");
-  for (let at = 1; at <= 11; at++) expect(await askAs(`192.0.2.${at}`)).toBe("HTTP/1.1 200 OK");
+  for (let at = 1; at <= 10; at++) expect(await askAs(`192.0.2.${at}`)).toBe("HTTP/1.1 200 OK");
+  expect(await askAs("192.0.2.11")).toBeUndefined();
   first.destroy();
   await expect.poll(() => askAs("2001:db8:1:ffff::1"), { interval: 5 }).toBe("HTTP/1.1 200 OK");
 });

@@ -23,3 +23,13 @@ test("beyond the most clients, the longest idle client regains its quota", () =>
   for (const client of clients) buckets.spend(client, 0, 2);
   expect(clients.map((client) => buckets.secondsUntil(client, 0))).toEqual([0, 1800, 1800]);
 });
+
+test("the addresses of a network share ten times the quota, and a rejected request costs nothing", () => {
+  const buckets = new ClientBuckets({ burst: 1, perSecond: 1, clientsMax: 100 });
+  for (let n = 0; n < 20; n++) buckets.take("2001:db8:1::1", 0);
+  for (let n = 1; n < 10; n++) expect(buckets.take(`2001:db8:1:${n}::1`, 0)).toBe(0);
+  expect([buckets.take("2001:db8:1:ff::1", 0), buckets.take("2001:db8:2::1", 0)]).toEqual([1, 0]);
+  expect(buckets.findEmptyLevel("2001:db8:1::1", 0)).toBe("address");
+  expect(buckets.findEmptyLevel("2001:db8:1:ff::1", 0)).toBe("network");
+  expect(buckets.take("2001:db8:1:ff::1", 100)).toBe(0);
+});

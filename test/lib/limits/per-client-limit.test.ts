@@ -1,15 +1,15 @@
 /** Each client has a limited number of slots, and an IPv6 client is its /64. */
 import { expect, test } from "vitest";
-import { clientKey, PerClientLimit } from "#lib/limits/per-client-limit.ts";
+import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 
 test("a client can take slots up to its limit, and take a released slot again", () => {
   const slots = new PerClientLimit(2);
   const one = slots.of("10.0.0.1");
-  expect([one.take(), one.take(), one.isFull, one.take()]).toEqual([true, true, true, false]);
+  expect([one.take(), one.take(), one.fullLevel, one.take()]).toEqual([true, true, "address", false]);
   expect(slots.of("10.0.0.2").take()).toBe(true);
   // All handles for the same client share its slots.
   slots.of("::ffff:10.0.0.1").release();
-  expect([one.isFull, one.take(), one.take()]).toEqual([false, true, false]);
+  expect([one.fullLevel, one.take(), one.take()]).toEqual([undefined, true, false]);
 });
 
 test("a per-client limit of 0 means unlimited", () => {
@@ -17,10 +17,14 @@ test("a per-client limit of 0 means unlimited", () => {
   expect(Array.from({ length: 100 }, () => client.take())).not.toContain(false);
 });
 
-test("clientKey is the address for IPv4, and the /64 for IPv6", () => {
-  expect(clientKey("10.0.0.1")).toBe("10.0.0.1");
-  expect(clientKey("::ffff:10.0.0.1")).toBe("10.0.0.1");
-  expect(clientKey("2001:db8::1")).toBe(clientKey("2001:db8:0:0:ffff::2"));
-  expect(clientKey("2001:db8::1")).not.toBe(clientKey("2001:db8:0:1::1"));
-  expect(clientKey("")).toBe("");
-});
+test.for([(n: number) => `10.0.0.${n}`, (n: number) => `2001:db8:1:${n}::1`])(
+  "the addresses of a network share ten times the limit (%#)",
+  (toAddress) => {
+    const limit = new PerClientLimit(1);
+    for (let n = 0; n < 10; n++) expect(limit.of(toAddress(n)).take()).toBe(true);
+    const late = limit.of(toAddress(10));
+    expect([late.take(), late.fullLevel, limit.of("10.0.1.1").take()]).toEqual([false, "network", true]);
+    limit.of(toAddress(0)).release();
+    expect(late.take()).toBe(true);
+  },
+);

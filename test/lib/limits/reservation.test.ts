@@ -14,9 +14,9 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-function connect(host = 1): Account {
+function connect(host = 1, network = 2): Account {
   const socket = Object.assign(new EventEmitter(), {
-    remoteAddress: `192.0.2.${host}`,
+    remoteAddress: `192.0.${network}.${host}`,
     destroyed: false,
     destroy: (): void => void (socket.destroyed = true),
   });
@@ -49,8 +49,14 @@ test("one address gets half of the room, and its small responses and other addre
   ]);
 });
 
-test("many addresses together get no more than the room, and small responses still pass", () => {
-  const taken = fill(MB, connect);
+test("one network gets three quarters of the room, and other networks still pass", () => {
+  fill(MB, connect);
+  expect(budget.room.heldBytes).toBe(45 * MB);
+  expect(new Reservation(connect(1, 3)).take(10 * MB)).toBe(true);
+});
+
+test("many networks together get no more than the room, and small responses still pass", () => {
+  const taken = fill(MB, (call) => connect(2, call));
   expect(budget.room.heldBytes).toBe(60 * MB);
   const account = connect();
   expect(fill(4000, () => account)).toHaveLength(5);

@@ -49,6 +49,12 @@ test("a client's buffered bytes are summed over its connections and its IPv6 net
   expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
 });
 
+test("the network that buffers the most loses connections first, however many addresses it uses", () => {
+  const honest = new Debtor("192.0.2.1", 30);
+  const many = Array.from({ length: 15 }, (_, at) => new Debtor(`198.51.100.${at}`, 5));
+  expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
+});
+
 test("bytes that have drained since they were measured close no connection", () => {
   const first = new Debtor("192.0.2.1", 90);
   first.megabytes = 0;

@@ -65,3 +65,18 @@ test("a client that fills the queue with guesses delays another client's login b
   passwords.close();
   await Promise.allSettled(guesses);
 });
+
+test("a network that guesses from many addresses delays another network's login by one check", async () => {
+  const passwords = new Passwords(DEFAULT_COST);
+  let checked = 0;
+  const guesses = Array.from({ length: 300 }, async (_, at) => {
+    await passwords.matches(`guess ${at}`, ETCD_HASH, new Lane(`2001:db8:1:${at}::1`));
+    checked++;
+  });
+  const settled = Promise.allSettled(guesses);
+  await expect(guesses.at(-1)).rejects.toThrow("too many requests");
+  expect(await passwords.matches("b", ETCD_HASH, new Lane("198.51.100.1"))).toBe(true);
+  expect(checked).toBe(1);
+  passwords.close();
+  await settled;
+});

@@ -17,7 +17,6 @@ import {
   HOST,
   hold,
   onStop,
-  ownAddress,
   type Port,
   pour,
   repeat,
@@ -165,9 +164,9 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
 
 let tokens = 0;
 
-/** Each token comes from another address, because `--public` limits their rate. @param more Further parameters. */
+/** Each token comes from another network, because `--public` limits their rate. @param more Further parameters. */
 export async function newToken(port: number, size: number, more = ""): Promise<string> {
-  const localAddress = ownAddress(tokens++);
+  const localAddress = `127.2.${tokens++ % 256}.1`;
   return new URL(await sendOk({ port, localAddress, path: `/new?size=${size}${more}` })).pathname.slice(1);
 }
 

@@ -43,7 +43,7 @@ export class StreamTable {
     return (
       this.#streams.size + this.#abandoned >= this.#streamsMax ||
       this.#all.streams >= this.#all.streamsMax * (this.#streams.size < FAIR_STREAMS ? 1 : GREEDY_SHARE) ||
-      this.#slots?.isFull === true
+      this.#slots?.fullLevel !== undefined
     );
   }
 

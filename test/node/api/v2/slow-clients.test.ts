@@ -49,7 +49,7 @@ test("a v2 write waits for room for its previous value before it is proposed", a
     await fetch(url, { method: "PUT", body: new URLSearchParams({ value: "v".repeat(100_000) }) })
   ).text();
   const { room } = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger);
-  const hog = { client: "192.0.2.1", heldBytes: 0 };
+  const hog = { client: { network: "192.0.2.1", address: "192.0.2.1" }, heldBytes: 0 };
   room.record(hog, KEYSPACE_LIMITS.hardBytes);
   served.server.on("connection", (socket: Socket) => {
     Http1Meter.attach(
