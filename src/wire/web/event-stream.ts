@@ -1,6 +1,7 @@
 /**
  * Updates open pages with server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
- * Identical pages share one view, which is rendered once per change and only while a page is open.
+ * Identical pages share one view, which is rendered once per change and only while a page is open. They also
+ * share its encoded bytes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -23,6 +24,12 @@ export interface EventStreamOptions {
 
 /** How long a browser waits before it reconnects. */
 const RETRY_MS = 2000;
+const RETRY_LINE = `retry: ${RETRY_MS}\n`;
+const KEEP_ALIVE = Buffer.from(": still here\n\n");
+/** The most views of one topic, because a client chooses its host name. Beyond it, the oldest view's pages reconnect. */
+const TOPIC_VIEWS_MAX = 4;
+/** The most memory for all views. Beyond it, the pages of the largest view reconnect. */
+const VIEW_BYTES_MAX = 16 * 1024 * 1024;
 const HEADERS = {
   "Content-Type": "text/event-stream",
   "Cache-Control": "no-store",
@@ -36,6 +43,7 @@ export class EventStreams {
   readonly #topics = new Map<string, Map<string, SharedView>>();
   /** Oldest first. */
   readonly #open = new Set<Stream>();
+  #viewBytes = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: EventStreamOptions) {
@@ -60,14 +68,19 @@ export class EventStreams {
   ): Response {
     const views = this.#topics.get(topic) ?? new Map<string, SharedView>();
     this.#topics.set(topic, views);
-    const view = views.get(variant) ?? new SharedView(render, this.#options.onError);
+    const view =
+      views.get(variant) ??
+      new SharedView(render, this.#options.onError, (change) => this.#countBytes(change));
     views.set(variant, view);
 
     const stream = new Stream(view, () => {
       forget();
       this.#open.delete(stream);
       view.streams.delete(stream);
-      if (view.streams.size === 0) views.delete(variant);
+      if (view.streams.size === 0) {
+        views.delete(variant);
+        this.#viewBytes -= view.event.length;
+      }
       if (views.size === 0) this.#topics.delete(topic);
       if (this.#open.size === 0) clearInterval(this.#timer);
     });
@@ -89,9 +102,18 @@ export class EventStreams {
   }
 
   #enforceLimits(views: ReadonlyMap<string, SharedView>): void {
+    if (views.size > TOPIC_VIEWS_MAX) views.values().next().value?.end();
     const onTopic = [...views.values()].flatMap(({ streams }) => [...streams]);
     if (onTopic.length > this.#options.topicStreamsMax) onTopic[0]?.end();
     if (this.#open.size > this.#options.streamsMax) this.#open.values().next().value?.end();
+  }
+
+  #countBytes(change: number): void {
+    this.#viewBytes += change;
+    while (this.#viewBytes > VIEW_BYTES_MAX) {
+      const views = [...this.#topics.values()].flatMap((variants) => [...variants.values()]);
+      views.reduce((largest, view) => (view.event.length > largest.event.length ? view : largest)).end();
+    }
   }
 
   #refreshAll(): void {
@@ -101,16 +123,26 @@ export class EventStreams {
 
 class SharedView {
   readonly streams = new Set<Stream>();
-  /** The latest encoded event. Empty until the first rendering. */
-  event = "";
+  /** `RETRY_LINE` and the latest event. Empty until the first rendering. */
+  event: Buffer = Buffer.alloc(0);
   readonly #render: () => Promise<View>;
   readonly #onError: (error: unknown) => void;
+  readonly #onResize: (change: number) => void;
   #isStale = false;
   #isRendering = false;
 
-  constructor(render: () => Promise<View>, onError: (error: unknown) => void) {
+  constructor(
+    render: () => Promise<View>,
+    onError: (error: unknown) => void,
+    onResize: (change: number) => void,
+  ) {
     this.#render = render;
     this.#onError = onError;
+    this.#onResize = onResize;
+  }
+
+  end(): void {
+    for (const stream of this.streams) stream.end();
   }
 
   /** Renders once for all changes in this turn of the event loop. */
@@ -126,6 +158,7 @@ class SharedView {
   async #renderWhileStale(sendKeepAlive: boolean): Promise<void> {
     while (this.#isStale) {
       await nextTurn();
+      if (this.streams.size === 0) return;
       this.#isStale = false;
       try {
         this.#broadcast(await this.#render(), sendKeepAlive);
@@ -136,9 +169,17 @@ class SharedView {
   }
 
   #broadcast({ content, over }: View, sendKeepAlive: boolean): void {
-    const event = `event: ${over ? "over" : "view"}\ndata: ${JSON.stringify(content)}\n\n`;
-    const hasChanged = event !== this.event;
-    this.event = event;
+    // The view has been forgotten if its last page left during the rendering.
+    if (this.streams.size === 0) return;
+    const event = Buffer.from(
+      `${RETRY_LINE}event: ${over ? "over" : "view"}\ndata: ${JSON.stringify(content)}\n\n`,
+    );
+    const hasChanged = !event.equals(this.event);
+    if (hasChanged) {
+      const change = event.length - this.event.length;
+      this.event = event;
+      this.#onResize(change);
+    }
     for (const stream of this.streams) {
       if (hasChanged || !stream.hasBegun) stream.send();
       else if (sendKeepAlive) stream.keepAlive();
@@ -171,14 +212,12 @@ class Stream {
   }
 
   send(): void {
-    this.#isBehind = !this.#write(
-      this.hasBegun ? this.#view.event : `retry: ${RETRY_MS}\n${this.#view.event}`,
-    );
+    this.#isBehind = !this.#write(this.#view.event.subarray(this.hasBegun ? RETRY_LINE.length : 0));
     if (!this.#isBehind) this.hasBegun = true;
   }
 
   keepAlive(): void {
-    this.#write(": still here\n\n");
+    this.#write(KEEP_ALIVE);
   }
 
   end(): void {
@@ -187,9 +226,9 @@ class Stream {
   }
 
   /** @returns false, without writing, if the previous chunk has not been read yet. */
-  #write(text: string): boolean {
+  #write(chunk: Uint8Array): boolean {
     if (this.#controller === undefined || (this.#controller.desiredSize ?? 0) <= 0) return false;
-    this.#controller.enqueue(new TextEncoder().encode(text));
+    this.#controller.enqueue(chunk);
     return true;
   }
 

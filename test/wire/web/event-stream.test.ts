@@ -139,3 +139,35 @@ test("an event stream stays open when rendering fails, and resumes after the nex
   streams.changed("t");
   expect(await next()).toBe(`retry: 2000\n${event("back")}`);
 });
+
+test("pages share the bytes of their view", async () => {
+  const streams = new EventStreams(options);
+  const view = changeable("x".repeat(100_000));
+  const [one, other] = await Promise.all(
+    [1, 2].map(
+      async () =>
+        (await streams.open("t", "", view.look, unnoticed).body?.getReader().read())?.value as Uint8Array,
+    ),
+  );
+  expect(one?.buffer).toBe(other?.buffer);
+});
+
+test("a topic has four views at most, and the others are never rendered", async () => {
+  const streams = new EventStreams(options);
+  const view = changeable("x");
+  const pages = Array.from({ length: 50 }, (_, n) =>
+    reading(streams.open("t", `host ${n}`, view.look, unnoticed)),
+  );
+  const events = await Promise.all(pages.map((next) => next()));
+  expect([events.filter(Boolean).length, view.looks, streams.size]).toEqual([4, 4, 4]);
+});
+
+test("when all views together are too large, the pages of the largest one end", async () => {
+  const streams = new EventStreams(options);
+  const pages = [10, 0, 7].map((megabytes) =>
+    reading(streams.open(String(megabytes), "", changeable("x".repeat(megabytes * 2 ** 20)).look, unnoticed)),
+  );
+  await Promise.all(pages.map((next) => next()));
+  expect(await pages[0]?.()).toBeUndefined();
+  expect(streams.size).toBe(2);
+});

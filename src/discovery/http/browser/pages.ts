@@ -115,16 +115,21 @@ export class BrowserPages {
   }
 
   /** Streams the live updates of a cluster's page. */
-  events(c: HttpContext, lookup: KeyLookup): Response {
+  events(c: HttpContext, { key, found: first }: KeyLookup): Response {
     const { discovery, clients, urls, polls, metrics } = this.#services;
-    const [base, root, token] = [urls.baseOf(c), rootOf(c.req.url), lookup.key?.token];
+    const base = urls.baseOf(c);
+    // With repeated slashes a page gets absolute links, so that all such spellings share one view.
+    const root = new URL(c.req.url).pathname.includes("//") ? "/" : rootOf(c.req.url);
+    const token = key?.token;
+    // The stream must not keep `first`, because each request may have read its own copy of a large cluster.
+    const unknown: TokenLookup = { type: "unknown", index: first.index };
     const address = clients.addressOf(c);
     const lane = requestLane(c);
     const render = async (): Promise<View> => {
       const failure = await this.#health();
       await lane.nextTurn();
-      const found = token === undefined ? lookup.found : await discovery.find(token);
-      const { main } = withHealth(this.#render(base, root, { key: lookup.key, found }), failure);
+      const found = token === undefined ? unknown : await discovery.find(token);
+      const { main } = withHealth(this.#render(base, root, { key, found }), failure);
       return { content: String(await main), over: found.type !== "live" };
     };
     return this.#streams.open(token ?? "", `${base} ${root}`, render, (end) => {

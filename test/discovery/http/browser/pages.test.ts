@@ -142,6 +142,20 @@ test("the page's event stream sends each change, and ends when the token is dele
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 0");
 });
 
+test("live pages of one token share their view, whatever slashes and query their URLs have", async () => {
+  const { app, newToken } = await openHarness();
+  const path = await newToken();
+  const events = await Promise.all(
+    Array.from({ length: 20 }, async (_, n) => {
+      const url = `${path}${"/".repeat(n + 2)}?n=${n}`;
+      const response = await app.request(url, { headers: { Accept: "text/event-stream" } });
+      return new TextDecoder().decode((await response.body?.getReader().read())?.value as Uint8Array);
+    }),
+  );
+  expect(new Set(events).size).toBe(1);
+  expect(events[0]).toContain("event: view");
+});
+
 test("with --public-url, a Host header neither changes the page nor locks out other members", async () => {
   const publicUrl = "https://d.example.com";
   const { app, newToken, put } = await openHarness({ publicUrl });
