@@ -2,19 +2,26 @@
 import { UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
+import type { Attack, Limits } from "#test/system/attacks/attack.ts";
 import { ATTACK_NAMES, AttackRunner, type Measurement } from "#test/system/attacks/attack-runner.ts";
+import { ATTACKS } from "#test/system/attacks/attacks.ts";
 import type { Tally } from "#test/system/attacks/floods/send-flood.ts";
 import { runMain } from "./run-main.ts";
 
-const MEDIAN_RATIO_MAX = 3;
-const EXTRA_WORST_MS_MAX = 250;
-const MEGABYTES_MAX = 500;
+const LIMITS: Limits = { medianRatio: 3, extraWorstMs: 250, megabytes: 500 };
+/** An attack's burst can outlast a second. Floods are steady, and there are hundreds of them. */
+const SECONDS = { attack: 8, flood: 1 };
 /** A flood with a larger share of unexpected responses did not measure its handler. */
 const UNEXPECTED_SHARE_MAX = 0.5;
 
 const FLAGS = {
   Options: {
-    seconds: integer("duration of each attack", 1, 1, 3600),
+    seconds: integer(
+      `duration of each row; 0 is ${SECONDS.attack} for an attack and ${SECONDS.flood} for a flood`,
+      0,
+      0,
+      3600,
+    ),
     nodes: integer("size of the attacked cluster", 3, 1, 7),
     checkout: text("another built checkout to attack, as an absolute path", "", "DIR"),
     list: boolean("print the names of the selected attacks, and run none"),
@@ -62,10 +69,15 @@ async function main(argv: readonly string[]): Promise<number> {
   let failed = 0;
   try {
     for (const name of names) {
-      const run = await runner.measure(name, values.seconds);
-      const faults = faultsOf(run);
+      const attack = ATTACKS[name];
+      const run = await runner.measure(
+        name,
+        values.seconds || SECONDS[attack === undefined ? "flood" : "attack"],
+      );
+      const faults = faultsOf(run, { ...LIMITS, ...attack?.ownLimits });
       if (faults.length > 0) failed++;
-      printRow([name, ...cellsOf(run), faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`]);
+      const result = faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`;
+      printRow([name, ...cellsOf(run), result + describeOwnLimits(attack?.ownLimits)]);
     }
   } finally {
     await runner.close();
@@ -100,14 +112,24 @@ function describeTally(tally: Tally): string {
   return total === 0 ? "none in time" : [total, ...shares].join(", ");
 }
 
-function faultsOf({ quiet, attacked, hadElection, peakMegabytes, tally }: Measurement): string[] {
+function describeOwnLimits(ownLimits: Attack["ownLimits"]): string {
+  if (ownLimits === undefined) return "";
+  const { reason, ...limits } = ownLimits;
+  const stated = Object.entries(limits).map(([name, limit]) => `${name} ${limit}`);
+  return ` (own limits: ${stated.join(", ")}; ${reason})`;
+}
+
+function faultsOf(
+  { quiet, attacked, hadElection, peakMegabytes, tally }: Measurement,
+  limits: Limits,
+): string[] {
   const faults = {
-    median: attacked.medianMs > MEDIAN_RATIO_MAX * quiet.medianMs,
-    worst: attacked.worstMs > quiet.worstMs + EXTRA_WORST_MS_MAX,
+    median: attacked.medianMs > limits.medianRatio * quiet.medianMs,
+    worst: attacked.worstMs > quiet.worstMs + limits.extraWorstMs,
     [`${attacked.failures.length} failures (${attacked.failures[0]?.trim().slice(0, 80)})`]:
       attacked.failures.length > 0,
     election: hadElection,
-    memory: peakMegabytes >= MEGABYTES_MAX,
+    memory: peakMegabytes >= limits.megabytes,
     "a process ended": Number.isNaN(peakMegabytes),
     "the flood missed its handler":
       tally !== undefined && tally.accepted + tally.shed < (1 - UNEXPECTED_SHARE_MAX) * totalOf(tally),

@@ -17,7 +17,9 @@ import {
   HOST,
   hold,
   onStop,
+  ownAddress,
   type Port,
+  PROXY_ADDRESS,
   pour,
   repeat,
   send,
@@ -86,6 +88,35 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
         socket.write(`GET /${token} HTTP/1.1\r\nHost: h${index}.test\r\nAccept: text/event-stream\r\n\r\n`);
       });
       void repeat({ port, path: `/${token}`, headers: { Accept: "text/html" } });
+    },
+  },
+  "open-pages-with-many-spellings": {
+    target: "default-service",
+    async start({ port }) {
+      const token = await newLargeToken(port, 9, 32);
+      const open = (socket: Socket, index: number): void => {
+        const target = `/${token}${"/".repeat(index)}?n=${index}`;
+        socket.write(
+          `GET ${target} HTTP/1.1\r\nHost: h${index % 10}.test\r\nAccept: text/event-stream\r\n\r\n`,
+        );
+      };
+      hold(port, 950, open, (index) => ownAddress(index % 5));
+    },
+  },
+  "busy-addresses-of-an-ipv6-network": {
+    target: "newcomer-service",
+    start({ port }) {
+      for (let index = 0; index < 1000; index++) {
+        const headers = { "X-Forwarded-For": `2001:db8:1:${index.toString(16)}::1` };
+        void repeat({ port, path: "/about", localAddress: PROXY_ADDRESS, headers });
+      }
+    },
+  },
+  "busy-addresses-of-ipv4-networks": {
+    target: "newcomer-service",
+    start({ port }) {
+      for (let index = 0; index < 1000; index++)
+        void repeat({ port, path: "/about", localAddress: ownAddress(index) });
     },
   },
   "service-unread-watches": { target: "service", start: (victim) => watchLargeToken(victim, http2(victim)) },

@@ -9,6 +9,8 @@ import { data, headers, httpHeaders, message } from "#test/wire/grpc/support/fra
 
 export const HOST = "127.0.0.1";
 export const FORM: OutgoingHttpHeaders = { "Content-Type": "application/x-www-form-urlencoded" };
+/** A `newcomer-service` trusts this address as a proxy, because loopback has only one IPv6 address. */
+export const PROXY_ADDRESS = "127.255.255.1";
 const RECONNECT_MS = 20;
 
 let stoppers: (() => unknown)[] = [];

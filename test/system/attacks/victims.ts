@@ -13,7 +13,7 @@ import { domainOf, newToken, srvQuery } from "./attacks.ts";
 import type { Flood } from "./floods/flood.ts";
 import { fillNode } from "./floods/node-floods.ts";
 import { ADMIN_KEY, fillService } from "./floods/service-floods.ts";
-import { FORM, HOST, sendOk } from "./traffic.ts";
+import { FORM, HOST, PROXY_ADDRESS, sendOk } from "./traffic.ts";
 
 export type VictimKind = (Attack | Flood)["target"];
 
@@ -36,6 +36,7 @@ export interface RunningVictim {
 const FLAGS: Readonly<Record<VictimKind, string>> = {
   service: "--public discovery.test",
   "default-service": "",
+  "newcomer-service": `--trust-proxy ${PROXY_ADDRESS}`,
   // A limit would keep a flood from its handler.
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",
@@ -58,11 +59,23 @@ export async function startVictim(
   const running = await (isNode
     ? startCluster(lab, quorate, flags, nodes)
     : startService(lab, quorate, flags));
+  if (kind === "newcomer-service") return { ...running, probe: await createNewcomerProbe(running.victim) };
   if (!kind.startsWith("filled-")) return running;
   const facts = await (isNode
     ? fillNode(running.victim)
     : fillService(running.victim, kind === "filled-public" ? 9 : 99));
   return { ...running, victim: { ...running.victim, facts } };
+}
+
+/** Each request uses a new connection from the next of 16,384 networks. */
+async function createNewcomerProbe({ port }: Victim): Promise<RunningVictim["probe"]> {
+  const path = `/${await newToken(port, 1)}`;
+  let count = 0;
+  return (signal) => {
+    count = (count + 1) % 16_384;
+    const localAddress = `127.${128 + (count >> 8)}.${count % 256}.9`;
+    return sendOk({ port, path, localAddress, agent: false, signal });
+  };
 }
 
 /** @returns the folder of the copy. */
