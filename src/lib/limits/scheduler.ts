@@ -12,7 +12,7 @@ import { type AddressState, TurnOrder } from "./turn-order.ts";
 
 /** The time for all lanes in one turn of the event loop. */
 const TURN_MS = 5;
-/** The same for a heavy client beside a light one, which then waits less but makes batches smaller. */
+/** The same while a light client or new connections would wait for it. Short turns make batches smaller. */
 const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */
 const ACCEPT_TURNS_MAX = 32;
@@ -43,7 +43,7 @@ class Scheduler {
   #turnMs = TURN_MS;
   #turnUsedMs = 0;
   #hasAccepted = false;
-  /** The number of turns in a row that heavy clients have skipped. */
+  /** The number of turns in a row that have given way to new connections. */
   #acceptTurns = 0;
   #restTimer: NodeJS.Timeout | undefined;
 
@@ -153,7 +153,8 @@ class Scheduler {
     this.#startedAt = now;
     const { usage } = lane.client;
     if (lane !== ownLane) this.#rightOfWay.began(usage, now);
-    this.#turnMs = this.#rightOfWay.yields(usage, now) ? SHORT_TURN_MS : TURN_MS;
+    const isShort = this.#acceptTurns > 0 || this.#rightOfWay.yields(usage, now);
+    this.#turnMs = isShort ? SHORT_TURN_MS : TURN_MS;
   }
 
   #finish(): void {
@@ -352,7 +353,7 @@ export function laneOfAddress(ip: string): Lane {
 
 /**
  * Call this for each new connection. Node accepts only one in each turn of the event loop, so a burst of connections
- * would wait for as many long turns. A heavy client therefore skips turns until the burst has been accepted.
+ * would wait for as many long turns. Until the burst has been accepted, turns are therefore short, and a heavy client skips them.
  */
 export function connectionAccepted(): void {
   scheduler.noteConnection();

@@ -150,6 +150,20 @@ test.for([
   },
 );
 
+test("while new connections arrive, the backlog of many networks gets one request in each turn", async () => {
+  let served = 0;
+  for (let n = 0; n < 100; n++)
+    new Lane(newAddress()).later(() => {
+      now += 1;
+      served++;
+    });
+  for (let n = 0; n < 10; n++) {
+    connectionAccepted();
+    await nextTurn();
+  }
+  expect(served).toBeLessThanOrEqual(10);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
