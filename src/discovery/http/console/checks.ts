@@ -23,7 +23,7 @@ export interface Check {
 /** The packaged timer runs daily, so this allows for one late run. */
 const BACKUP_AGE_MS_MAX = 2 * 86_400_000;
 const STORAGE_SHARE_MAX = 0.8;
-export const STORAGE_DETAILS = "docs/reference/public#limit-storage";
+export const STORAGE_DETAILS = "admin/networks";
 
 /** All times in this file are in milliseconds since 1970. @param renewal Undefined without ACME. */
 export function checkCertificate(

@@ -8,6 +8,7 @@ import { formatProblem } from "#lib/errors.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
+import { sortByName } from "#wire/web/sort-by-name.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { ageText, memberHealth, problemsBanner } from "../browser/health-view.ts";
@@ -48,7 +49,7 @@ export function tokenPage(
     Created: dateText(createdAt),
     Expires: expiresAt === undefined ? "never" : dateText(expiresAt),
   }).filter(([, value]) => value !== undefined);
-  const members = currentMembers(cluster).slice(0, MEMBERS_MAX);
+  const members = sortByName(currentMembers(cluster).slice(0, MEMBERS_MAX));
   const hidden = currentMembers(cluster).length - members.length;
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
