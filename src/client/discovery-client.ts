@@ -6,6 +6,7 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { settingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { sorted } from "#lib/sorted.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import {
@@ -248,7 +249,7 @@ export class DiscoveryClient {
         cursor = this.#advance(cursor, step.next);
       } while (cursor !== undefined);
     }
-    return [...counts.values()].toSorted((a, b) => b.bytes - a.bytes);
+    return sorted([...counts.values()], (a, b) => b.bytes - a.bytes);
   }
 
   #advance(cursor: string | undefined, next: string | undefined): string | undefined {
