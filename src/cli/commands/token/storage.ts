@@ -11,7 +11,7 @@ import { table } from "./text.ts";
 
 export const networks = defineCommand({
   flags: {
-    Filters: { limit: integer("stop after this many networks", 100, 1, NETWORKS_MAX) },
+    Filters: { limit: withoutVariable(integer("stop after this many networks", 100, 1, NETWORKS_MAX)) },
     ...COMMON_FLAGS,
   },
   help: `quorate token networks: show which networks use the storage
