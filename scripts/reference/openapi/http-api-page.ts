@@ -1,4 +1,4 @@
-/** The reference page of the HTTP API, from the same operations and schemas as `/openapi.json`. */
+/** The reference pages of the HTTP API, from the same operations and schemas as `/openapi.json`. */
 import { V2_ERRORS, type V2RefusalName } from "#discovery/http/v2-error.ts";
 import { code, prose, table } from "../markdown.ts";
 import { KEYS, PAGES_NOTE } from "./document.ts";
@@ -16,7 +16,7 @@ export function httpApiPage(): string[] {
       ...operations.filter((operation) => !CUSTOM_TOKEN.includes(operation)).flatMap(operationBlocks),
     ]),
     "## Errors",
-    "Errors on a token's paths have [etcd's format](#error). All others are plain text, with the same statuses. 429 and most 503 responses have `Retry-After`.",
+    "Errors on a token's paths have [etcd's format](http-objects.md#error). All others are plain text, with the same statuses. 429 and most 503 responses have `Retry-After`.",
     table(
       ["Status", "`errorCode`", "Cause"],
       Object.entries(CAUSES).map(([name, cause]) => {
@@ -24,9 +24,14 @@ export function httpApiPage(): string[] {
         return [String(status), String(errorCode), prose(cause)];
       }),
     ),
-    "## Objects",
-    "A later version may add fields. Fields marked with `?` can be absent.",
-    ...Object.entries(SCHEMAS).flatMap(([name, schema]) => [`### ${name}`, ...schemaBlocks(name, schema)]),
+  ];
+}
+
+export function httpObjectsPage(): string[] {
+  return [
+    "# HTTP API objects",
+    "These are the JSON objects of the [HTTP API](http-api.md). A later version may add fields. Fields marked with `?` can be absent.",
+    ...Object.entries(SCHEMAS).flatMap(([name, schema]) => [`## ${name}`, ...schemaBlocks(name, schema)]),
   ];
 }
 
@@ -88,4 +93,4 @@ function typeOf({ $ref, anyOf, items, enum: values, format, type = "" }: Schema)
   return format === "date-time" ? "RFC 3339 time" : type;
 }
 
-const link = (name: string): string => `[${name}](#${name.toLowerCase()})`;
+const link = (name: string): string => `[${name}](http-objects.md#${name.toLowerCase()})`;
