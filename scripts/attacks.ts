@@ -74,7 +74,7 @@ async function main(argv: readonly string[]): Promise<number> {
         name,
         values.seconds || SECONDS[attack === undefined ? "flood" : "attack"],
       );
-      const faults = faultsOf(run, { ...LIMITS, ...attack?.ownLimits });
+      const faults = listFaults(run, { ...LIMITS, ...attack?.ownLimits });
       if (faults.length > 0) failed++;
       const result = faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`;
       printRow([name, ...cellsOf(run), result + describeOwnLimits(attack?.ownLimits)]);
@@ -119,7 +119,7 @@ function describeOwnLimits(ownLimits: Attack["ownLimits"]): string {
   return ` (own limits: ${stated.join(", ")}; ${reason})`;
 }
 
-function faultsOf(
+function listFaults(
   { quiet, attacked, hadElection, peakMegabytes, tally }: Measurement,
   limits: Limits,
 ): string[] {

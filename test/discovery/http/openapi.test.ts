@@ -155,10 +155,8 @@ test("every described operation succeeds as described, and reads exactly its des
 test("refused requests get the described errors", async () => {
   const { send, clock } = await open();
   const unknown = { token: "0".repeat(32), path: "discovery/none", member: "1" };
-  const [stranger, once] = [
-    { headers: bearer("wrong") },
-    { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } },
-  ];
+  const stranger = { headers: bearer("wrong") };
+  const once = { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } };
   const token = (await send(200, "POST /new?domain=a.example.com", {}, once)).slice(-32);
   await send(400, "GET /new?size=x");
   await send(401, "GET /new", {}, stranger);
