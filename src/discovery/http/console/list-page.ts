@@ -106,10 +106,10 @@ export function statusBadge(cluster: Cluster, now: number): Markup {
 }
 
 function tableOf(view: ListView): Markup {
-  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => rowOf(cluster, view))}</tbody></table>`;
+  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
 }
 
-function rowOf(cluster: Cluster, { root, now, links }: ListView): Markup {
+function renderRow(cluster: Cluster, { root, now, links }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
   const [hash, name] = [tokenHash(cluster.token), label ?? domain];
   const reason = truncate(problemOf(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
