@@ -1,7 +1,7 @@
 /** The space that each client and network uses in a registry. service/storage-limit.ts decides with these numbers. */
 import { identifyClient } from "#lib/limits/client.ts";
 import type { TokenState } from "../rules/cluster-rules.ts";
-import { eachCharge } from "../rules/stored-size.ts";
+import { eachCharge } from "../rules/storage/stored-size.ts";
 import { HealthTally } from "./health-tally.ts";
 
 /** A store's own measurement, in bytes. */

@@ -1,7 +1,7 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
 import { boolean, choice, duration, type Flag, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
-import { parseNetworks } from "./purge.ts";
+import { parseNetworks } from "./storage/purge.ts";
 
 export const TOKEN_FILTERS = {
   label: optional(text("only tokens with this label", "", "LABEL")),

@@ -4,7 +4,6 @@
  */
 
 import { assert } from "#lib/assert.ts";
-import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { checkDomain } from "./check-domain.ts";
@@ -27,13 +26,13 @@ import {
   refuseOtherProtocol,
   sameMachine,
 } from "./conflicts.ts";
-import { isHostLabel } from "./domain-name.ts";
+import { declareMembers } from "./declare-members.ts";
 import { checkLabel, checkSrvName } from "./label.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly, textsOf } from "./peer-url.ts";
 import { refuse, TokenGoneError } from "./refusal.ts";
-import type { CreateRequest, Declaration, Ownership, RegisterRequest } from "./requests.ts";
+import type { CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
 import { descriptorOf } from "./signed/stored-messages.ts";
 
 /** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
@@ -157,63 +156,6 @@ export function refuseTakenDomain(domain: string): never {
   return refuse(
     "domain_taken",
     `another cluster owns the domain ${domain}: choose another domain, or ask the operator whether that token is still in use: \`quorate token list --domain ${domain}\``,
-  );
-}
-
-/** Builds the members declared at creation, with the IDs that etcd will compute when they start. */
-function declareMembers(
-  cluster: Cluster,
-  declared: readonly Declaration[],
-  discoveryUrl: string,
-): readonly Member[] {
-  if (declared.length > cluster.size)
-    refuse(
-      "bad_declaration",
-      `${declared.length} members were declared for a cluster of ${cluster.size}: declare at most ${cluster.size}`,
-    );
-  const members: Member[] = [];
-  for (const { name, peerUrl } of declared) {
-    const value = `${name}=${peerUrl}`;
-    const parsed = readDeclaration(value);
-    if (cluster.domain !== undefined && !isHostLabel(name.toLowerCase()))
-      refuse(
-        "bad_declaration",
-        `the declared name ${JSON.stringify(name)} cannot be a host name below ${cluster.domain}: use letters, digits and hyphens`,
-      );
-    refuseConflicts({ ...parsed, protocol: "v2", from: "", discoveryUrl }, members);
-    members.push({
-      id: memberIdOf([peerUrl], discoveryUrl),
-      protocol: "v2",
-      value,
-      name,
-      peerUrls: [peerUrl],
-      createdIndex: cluster.createdIndex + 1 + members.length,
-      registeredAt: cluster.createdAt,
-      from: "",
-      discoveryUrl,
-      answered: false,
-      connection: undefined,
-    });
-  }
-  return members;
-}
-
-function readDeclaration(value: string): MemberValue {
-  try {
-    const parsed = parseMemberValue(value);
-    if (parsed.peerUrls.length === 1) return parsed;
-  } catch (error) {
-    if (!(error instanceof RefusedError)) throw error;
-    return refuse(
-      "bad_declaration",
-      `the declared member ${JSON.stringify(value)} cannot be used: ${error.problem}`,
-      { advice: error.advice },
-    );
-  }
-  return refuse(
-    "bad_declaration",
-    `the declared member ${JSON.stringify(value)} has more than one peer URL`,
-    { advice: "declare only one" },
   );
 }
 

@@ -1,6 +1,6 @@
 /**
- * Frees storage before tokens expire: by itself when room is short (../rules/eviction.ts), and in bulk for an operator
- * (../rules/purge.ts). Both read the registry a page at a time, so that requests are not delayed.
+ * Frees storage before tokens expire: by itself when room is short (../rules/storage/eviction.ts), and in bulk for an operator
+ * (../rules/storage/purge.ts). Both read the registry a page at a time, so that requests are not delayed.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -11,9 +11,15 @@ import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import type { Cluster, Tombstone } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
-import { EVICTED_KEPT_MS, EvictionPlan, judgeStanding, toCandidate, toEvicted } from "../rules/eviction.ts";
-import { checkPurgeQuery, judgePurge, type PurgeQuery } from "../rules/purge.ts";
 import type { Caller } from "../rules/requests.ts";
+import {
+  EVICTED_KEPT_MS,
+  EvictionPlan,
+  judgeStanding,
+  toCandidate,
+  toEvicted,
+} from "../rules/storage/eviction.ts";
+import { checkPurgeQuery, judgePurge, type PurgeQuery } from "../rules/storage/purge.ts";
 import type { EventLog } from "./event-log.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 

@@ -37,7 +37,7 @@ import { removeMember } from "../rules/remove-member.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
 import { acceptMessage, isReportDue, registerRequestOf } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
-import { placesOf } from "../rules/stored-size.ts";
+import { placesOf } from "../rules/storage/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { warningsOf } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";

@@ -21,8 +21,8 @@ import {
   getShare,
   getShortage,
   KEYED_PART,
-} from "../rules/storage-shares.ts";
-import { eachCharge, placesOf, prepaidBytes, storedBytes } from "../rules/stored-size.ts";
+} from "../rules/storage/storage-shares.ts";
+import { eachCharge, placesOf, prepaidBytes, storedBytes } from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
 /** Only prepaid changes make a token larger. They fit in the rest of etcd's request limit of 1.5 MiB. */

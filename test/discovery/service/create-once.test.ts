@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { idempotencyOf } from "#discovery/rules/idempotency.ts";
-import { storedBytes } from "#discovery/rules/stored-size.ts";
+import { storedBytes } from "#discovery/rules/storage/stored-size.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Usage } from "#discovery/registry/usage.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
-import { prepaidBytes, storedBytes } from "#discovery/rules/stored-size.ts";
+import { prepaidBytes, storedBytes } from "#discovery/rules/storage/stored-size.ts";
 import {
   type Bill,
   type Cost,

@@ -1,8 +1,8 @@
 /** The networks that use the storage, and the deletion of their tokens in bulk after a preview. */
 import { html } from "hono/html";
 import { LARGER_THAN, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
-import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
+import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";
 import { plural } from "#lib/plural.ts";
 import {

@@ -7,7 +7,7 @@ import { isFault } from "#wire/signed/judge-health.ts";
 import { ANNOUNCEMENT_TTL_MS, type Announcement, type Envelope } from "#wire/signed/messages.ts";
 import type { Cluster, SignedCluster } from "../cluster.ts";
 import type { Outcome, Rules, SignedMoment } from "../cluster-rules.ts";
-import { countAnnouncementSlots } from "../stored-size.ts";
+import { countAnnouncementSlots } from "../storage/stored-size.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { messageIn } from "./stored-messages.ts";
 

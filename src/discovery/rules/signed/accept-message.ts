@@ -33,7 +33,7 @@ import { memberIdOf } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
 import { refuse } from "../refusal.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
-import { placesOf, usePrepaidMessage } from "../stored-size.ts";
+import { placesOf, usePrepaidMessage } from "../storage/stored-size.ts";
 import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";

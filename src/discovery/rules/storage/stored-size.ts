@@ -5,8 +5,8 @@
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
-import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "./cluster.ts";
-import { isCluster } from "./cluster-rules.ts";
+import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "../cluster.ts";
+import { isCluster } from "../cluster-rules.ts";
 
 /** Field names, numbers and keys, which add to the texts. The values are for etcd's JSON, which is larger than a row. */
 const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };

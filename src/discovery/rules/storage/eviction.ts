@@ -1,8 +1,8 @@
 /** Decides which tokens give way when room is short. See "Eviction" in docs/internals/registry.md. Pure. */
 import { type Client, identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { type Cluster, hasRegistered, type Tombstone, votersOf } from "./cluster.ts";
-import { isCluster, isExpired } from "./cluster-rules.ts";
+import { type Cluster, hasRegistered, type Tombstone, votersOf } from "../cluster.ts";
+import { isCluster, isExpired } from "../cluster-rules.ts";
 import { getCreatorBytes, getPayer, hasAllFounders, isSignedDeletion } from "./stored-size.ts";
 
 const MINUTE_MS = 60_000;

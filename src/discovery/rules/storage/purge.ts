@@ -1,8 +1,8 @@
 /** Selects the tokens and tombstones that an operator deletes in bulk. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import type { Cluster, Tombstone } from "./cluster.ts";
-import { isCluster } from "./cluster-rules.ts";
+import type { Cluster, Tombstone } from "../cluster.ts";
+import { isCluster } from "../cluster-rules.ts";
 import { judgeStanding } from "./eviction.ts";
 import { getPayer } from "./stored-size.ts";
 

@@ -2,7 +2,12 @@
 import { expect, test } from "vitest";
 import type { Cluster, SignedMessages, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { deletionOf } from "#discovery/rules/cluster-rules.ts";
-import { eachCharge, prepaidBytes, storedBytes, usePrepaidMessage } from "#discovery/rules/stored-size.ts";
+import {
+  eachCharge,
+  prepaidBytes,
+  storedBytes,
+  usePrepaidMessage,
+} from "#discovery/rules/storage/stored-size.ts";
 import {
   addressOf,
   idOf,
@@ -13,7 +18,7 @@ import {
   request,
   rules,
   urlOf,
-} from "../support/make.ts";
+} from "#test/discovery/support/make.ts";
 
 const CREATOR = "192.0.2.1";
 const STRANGER = "198.51.100.1";

@@ -2,8 +2,13 @@
 import { expect, test } from "vitest";
 import type { Cluster, SignedMessages, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { deletionOf } from "#discovery/rules/cluster-rules.ts";
-import { type Candidate, EvictionPlan, judgeStanding, type Standing } from "#discovery/rules/eviction.ts";
-import { parseNetworks } from "#discovery/rules/purge.ts";
+import {
+  type Candidate,
+  EvictionPlan,
+  judgeStanding,
+  type Standing,
+} from "#discovery/rules/storage/eviction.ts";
+import { parseNetworks } from "#discovery/rules/storage/purge.ts";
 import {
   ADDRESS_BYTES_MIN,
   fitsShare,
@@ -12,10 +17,10 @@ import {
   getShare,
   getShortage,
   KEYED_PART,
-} from "#discovery/rules/storage-shares.ts";
-import { eachCharge } from "#discovery/rules/stored-size.ts";
+} from "#discovery/rules/storage/storage-shares.ts";
+import { eachCharge } from "#discovery/rules/storage/stored-size.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import { NOW, newCluster, registered, request, rules, sealed } from "../support/make.ts";
+import { NOW, newCluster, registered, request, rules, sealed } from "#test/discovery/support/make.ts";
 
 const MINUTE_MS = 60_000;
 const KIB = 1024;
