@@ -162,10 +162,12 @@ function startHttpAndGrpc(
   const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
   const rateLimit = new RateLimit(options.rateLimit);
+  rateLimit.onRejected = (ip) => discovery.countRejection(ip);
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   let overClientLimit = 0;
   const onClientLimit = (of: "connections" | "polls", ip: string, level: ClientLevel): void => {
     overClientLimit++;
+    discovery.countRejection(ip);
     metrics.clientLimitRefusals.inc({ of });
     const fields = { "remote-addr": ip, of, [level]: identifyClient(ip)[level], "client-limit": clientLimit };
     warn("a client reached --client-limit; rejecting its new connections or requests", fields);

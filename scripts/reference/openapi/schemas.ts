@@ -198,7 +198,9 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   NetworkUse: object<NetworkUse>({
     network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
     bytes: integer("storage that is charged to the network"),
-    rejections: integer("requests that this front end has rejected for lack of room since its start"),
+    rejections: integer(
+      "requests and connections that this front end's limits have rejected since its start",
+    ),
   }),
   PurgeResult: object<PurgeResult>({
     networks: list(ref("PurgeCount"), "the matches of this request; may be empty before the end"),

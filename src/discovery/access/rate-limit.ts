@@ -8,6 +8,8 @@ const CLIENTS_MAX = 10_000;
 export class RateLimit {
   /** The requests refused since the start. */
   refused = 0;
+  /** Gets the client's address for each of them. */
+  onRejected: ((from: string) => void) | undefined;
   readonly #buckets: ClientBuckets;
   readonly #monotonicNow: () => number;
 
@@ -23,6 +25,7 @@ export class RateLimit {
     const seconds = this.#buckets.take(from, now);
     if (seconds === 0) return;
     this.refused++;
+    this.onRejected?.(from);
     const level = this.#buckets.findEmptyLevel(from, now);
     throw new RetryLaterError("too_many_requests", `too many new tokens from your ${level}`, seconds, {
       advice: `try again in ${seconds} s`,

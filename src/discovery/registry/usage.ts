@@ -1,5 +1,6 @@
 /** The space that each client and network uses in a registry. service/storage-limit.ts decides with these numbers. */
-import { identifyClient } from "#lib/limits/client.ts";
+import { type Client, type ClientLevel, identifyClient } from "#lib/limits/client.ts";
+import { ClientTally } from "#lib/limits/client-tally.ts";
 import type { TokenState } from "../rules/cluster-rules.ts";
 import { eachCharge } from "../rules/storage/stored-size.ts";
 import { HealthTally } from "./health-tally.ts";
@@ -11,36 +12,11 @@ export interface Space {
   readonly used: number;
 }
 
-/** Bytes by address, by network and in total. */
-export class Tally {
-  total = 0;
-  readonly networks = new Map<string, number>();
-  readonly #addresses = new Map<string, number>();
-
-  add(ip: string, bytes: number): void {
-    const { network, address } = identifyClient(ip);
-    this.total += bytes;
-    addTo(this.networks, network, bytes);
-    addTo(this.#addresses, address, bytes);
-  }
-
-  /** @param name A field of a Client. */
-  of(name: string): number {
-    return this.networks.get(name) ?? this.#addresses.get(name) ?? 0;
-  }
-}
-
-function addTo(sums: Map<string, number>, name: string, bytes: number): void {
-  const sum = (sums.get(name) ?? 0) + bytes;
-  if (sum === 0) sums.delete(name);
-  else sums.set(name, sum);
-}
-
 export abstract class Usage {
   /** The charges for the stored tokens. Each process counts them after its start, and then follows every change. */
-  protected held = new Tally();
+  protected held = new ClientTally();
   /** The part of `held` that eviction may be unable to free. */
-  protected pinned = new Tally();
+  protected pinned = new ClientTally();
   /** Counted together with `held`, which saves the metrics another reading of the registry. */
   health = new HealthTally();
   /** Whether a change stores the whole token again, and the old version stays until a compaction. */
@@ -48,7 +24,7 @@ export abstract class Usage {
   abstract readonly space: Space;
 
   /** The old versions that the store still keeps. Only a compaction frees them, so they count as pinned. */
-  protected get history(): readonly Tally[] {
+  protected get history(): readonly ClientTally[] {
     return [];
   }
 
@@ -60,19 +36,32 @@ export abstract class Usage {
     return this.history.reduce((sum, { total }) => sum + total, this.pinned.total);
   }
 
-  /** @param name A field of a Client. */
-  of(name: string): number {
-    return this.history.reduce((sum, tally) => sum + tally.of(name), this.held.of(name));
+  /** The total without the old versions. */
+  get heldTotal(): number {
+    return this.held.total;
   }
 
-  /** @param name A field of a Client. */
-  getPinned(name: string): number {
-    return this.history.reduce((sum, tally) => sum + tally.of(name), this.pinned.of(name));
+  get(client: Client, level: ClientLevel): number {
+    return this.held.get(client, level) + this.getHistory(client, level);
   }
 
-  /** Returns the networks that are charged for anything. A name can appear several times. */
-  listNetworks(): string[] {
-    return [this.held, ...this.history].flatMap(({ networks }) => [...networks.keys()]);
+  getPinned(client: Client, level: ClientLevel): number {
+    return this.pinned.get(client, level) + this.getHistory(client, level);
+  }
+
+  getHistory(client: Client, level: ClientLevel): number {
+    return this.history.reduce((sum, tally) => sum + tally.get(client, level), 0);
+  }
+
+  /** Calls `visit` once for each network that is charged for anything. */
+  eachNetwork(visit: (network: string, bytes: number) => void): void {
+    const maps = [this.held, ...this.history].map(({ networks }) => networks);
+    for (const map of maps)
+      for (const network of map.keys()) {
+        if (maps.find((it) => it.has(network)) !== map) continue;
+        const bytes = maps.reduce((sum, it) => sum + (it.get(network) ?? 0), 0);
+        visit(network, bytes);
+      }
   }
 
   /** Records that this front end writes a new version for a client. */
@@ -82,8 +71,9 @@ export abstract class Usage {
     this.health.count(state, sign);
     if (state === undefined) return;
     eachCharge(state, this.keepsHistory, (address, bytes, isPinned) => {
-      this.held.add(address, sign * bytes);
-      if (isPinned) this.pinned.add(address, sign * bytes);
+      const client = identifyClient(address);
+      this.held.add(client, sign * bytes);
+      if (isPinned) this.pinned.add(client, sign * bytes);
     });
   }
 }

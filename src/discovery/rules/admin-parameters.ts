@@ -26,9 +26,15 @@ export const PURGE_FILTERS = {
   "include-protected": withoutVariable(boolean("also delete the tokens that eviction would keep")),
 };
 
-export const LARGER_THAN = withoutVariable(
-  optional(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),
-);
+/** The command and the console turn these into a list of networks. */
+export const NETWORK_FILTERS = {
+  "larger-than": withoutVariable(
+    optional(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),
+  ),
+  "min-rejections": withoutVariable(
+    optional(integer("only networks with at least this many rejections", 1, 1, 1_000_000_000)),
+  ),
+};
 
 export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1000, LIFETIME_MS_MAX);
 

@@ -132,6 +132,11 @@ export class Discovery extends LiveTokens {
     return this.#storage.describe(networksMax);
   }
 
+  /** See `StorageLimit.countRejection`. */
+  countRejection(from: string): void {
+    this.#storage.countRejection(from);
+  }
+
   /** Includes expired tokens until they are swept. */
   get health(): HealthCounts {
     return this.registry.usage.health.at(this.systemNow());

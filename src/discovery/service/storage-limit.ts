@@ -7,9 +7,10 @@
 import { LRUCache } from "lru-cache";
 import { binarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
-import { identifyClient } from "#lib/limits/client.ts";
-import type { StorageUse } from "#wire/discovery/admin-api.ts";
-import { Tally, type Usage } from "../registry/usage.ts";
+import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
+import { ClientTally } from "#lib/limits/client-tally.ts";
+import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
+import type { Usage } from "../registry/usage.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import { RetryLaterError, refuse } from "../rules/refusal.ts";
@@ -22,7 +23,7 @@ import {
   getShortage,
   KEYED_PART,
 } from "../rules/storage/storage-shares.ts";
-import { eachCharge, placesOf, prepaidBytes, storedBytes } from "../rules/storage/stored-size.ts";
+import { eachCharge, getPayer, placesOf, prepaidBytes, storedBytes } from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
 /** Only prepaid changes make a token larger. They fit in the rest of etcd's request limit of 1.5 MiB. */
@@ -33,6 +34,12 @@ const DEFAULT_BYTES_MAX = 4096 * MIB;
 const ASSUMED_CAPACITY = 2048 * MIB;
 /** The parts of the capacity at which new data stops, and then prepaid changes. The rest is for deletions. */
 const [NEW_DATA_UNTIL, PREPAID_UNTIL] = [0.6, 0.85];
+/** In a store with history, clients with a key can add new data up to this part of the capacity. */
+const KEYED_UNTIL = 0.8;
+/** Beyond NEW_DATA_UNTIL, a network's prepaid changes stop once its history takes this part of the capacity. */
+const HEAVY_HISTORY_PART = 1 / 512;
+/** They also stop for a token of this multiple of its prepaid size, because nobody is charged for rewriting the excess. */
+const HEAVY_TOKEN_FACTOR = 2;
 /** Nobody can prepay a write that is repeated forever, so its history is free, but only up to this part of the capacity. */
 const SPARE_ROOM_UNTIL = 0.4;
 /** A larger token always pays for its history. */
@@ -83,10 +90,19 @@ export interface Bill {
   readonly close: () => void;
 }
 
+interface Admission {
+  /** The bytes that the change adds in all. */
+  readonly bytes: number;
+  /** The part of them that is history, and the address that is charged for it. */
+  readonly written: number;
+  readonly writer: string;
+}
+
 /** @returns false if the registration succeeds without being stored. @throws like `Bill.pay`. */
 export function payRegistration(bill: Bill, before: Cluster, plan: RegistrationPlan): boolean {
   try {
-    const isPrepaid = plan.isFirstContact && plan.rank < placesOf(before);
+    const places = placesOf(before);
+    const isPrepaid = plan.isFirstContact && plan.rank < places && before.removed.length <= places;
     bill.pay(before, plan.cluster, { writes: REGISTRATION_WRITES[plan.role], isPrepaid });
     return true;
   } catch (error) {
@@ -100,7 +116,7 @@ export class StorageLimit {
   readonly #usage: Usage;
   readonly #options: StorageOptions;
   /** The admitted changes that are not stored yet. */
-  readonly #pending = new Tally();
+  readonly #pending = new ClientTally();
   readonly #refused = { network: 0, total: 0 };
   readonly #rejections = new LRUCache<string, number>({ max: REJECTED_NETWORKS_MAX });
 
@@ -127,17 +143,33 @@ export class StorageLimit {
 
   /** Lists the networks that hold the most. Up to half of the places go to those with the most rejections. */
   describe(networksMax: number): StorageUse {
-    const names = new Set([...this.#usage.listNetworks(), ...this.#rejections.keys()]);
-    const all = Array.from(names, (network) => ({
-      network,
-      bytes: this.#usage.of(network),
-      rejections: this.#rejections.peek(network) ?? 0,
-    })).toSorted((a, b) => b.bytes - a.bytes);
-    const rejected = all.filter((it) => it.rejections > 0).toSorted((a, b) => b.rejections - a.rejections);
-    const listed = new Set([...rejected.slice(0, Math.floor(networksMax / 2)), ...all.slice(0, networksMax)]);
+    const rejections = new Map(this.#rejections.entries());
+    const rejected = new Map<string, NetworkUse>();
+    for (const [network, count] of rejections)
+      rejected.set(network, { network, bytes: 0, rejections: count });
+    // Sorting all networks of a large registry would delay requests, so only the largest so far are kept.
+    let largest: NetworkUse[] = [];
+    let bytesMin = 0;
+    this.#usage.eachNetwork((network, bytes) => {
+      const use = { network, bytes, rejections: rejections.get(network) ?? 0 };
+      if (use.rejections > 0) rejected.set(network, use);
+      if (bytes > bytesMin) largest.push(use);
+      if (largest.length < 2 * networksMax) return;
+      largest = sortByBytes(largest).slice(0, networksMax);
+      bytesMin = largest.at(-1)?.bytes ?? 0;
+    });
+    const mostRejected = sortByBytes([...rejected.values()]).toSorted((a, b) => b.rejections - a.rejections);
+    const half = Math.floor(networksMax / 2);
+    const listed = new Set([...mostRejected.slice(0, half), ...sortByBytes(largest), ...mostRejected]);
     const { limit, free } = this.state;
-    const networks = [...listed].slice(0, networksMax).toSorted((a, b) => b.bytes - a.bytes);
+    const networks = sortByBytes([...listed].slice(0, networksMax));
     return { limit_bytes: limit, free_bytes: free, networks };
+  }
+
+  /** Counts a request or connection that any limit has rejected, for `describe`. */
+  countRejection(from: string): void {
+    const { network } = identifyClient(from);
+    this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
   }
 
   /** @throws EnvironmentError registry_full if even prepaid changes are refused. */
@@ -149,27 +181,26 @@ export class StorageLimit {
 
   /** @param from The client's address. A request of the service itself has none. */
   billFor(from = ""): Bill {
-    let [reserved, written] = [0, 0];
+    let admitted: Admission | undefined;
     const release = (): void => {
-      if (reserved > 0) this.#pending.add(from, -reserved);
-      reserved = 0;
+      if (admitted !== undefined) this.#pending.add(identifyClient(from), -admitted.bytes);
+      admitted = undefined;
     };
     return {
       pay: (before, after, cost = {}) => {
         release();
-        written = 0;
-        [reserved, written] = this.#admit(from, before, after, cost);
-        if (reserved > 0) this.#pending.add(from, reserved);
+        admitted = this.#admit(from, before, after, cost);
+        this.#pending.add(identifyClient(from), admitted.bytes);
       },
       close: () => {
+        if (admitted !== undefined && admitted.written > 0)
+          this.#usage.wrote(admitted.writer, admitted.written);
         release();
-        if (written > 0) this.#usage.wrote(from, written);
       },
     };
   }
 
-  /** @returns the bytes that the change adds in all, and the part of them that is history. */
-  #admit(from: string, before: Cluster | undefined, after: Cluster, cost: Cost): [number, number] {
+  #admit(from: string, before: Cluster | undefined, after: Cluster, cost: Cost): Admission {
     const { keepsHistory } = this.#usage;
     const growth = new Map<string, number>();
     const pinnedGrowth = new Map<string, number>();
@@ -189,14 +220,15 @@ export class StorageLimit {
     // A member does not pay for rewriting the data that strangers have added to its token.
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
     const version = isPrepaid ? Math.min(size, prepaidBytes(after)) : size;
-    const { free, reserve, room, isAtCeiling, hasSpareRoom } = this.#room();
+    const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#room();
     const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
     const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
     if (!isPrepaid) add(from, written, true);
-    if (isAtCeiling) this.#refuse(from, "total", this.#describeFull());
+    if (isAtCeiling || (isPrepaid && written > 0 && this.#hasOverdrawn(after, size)))
+      this.#refuse(from, "total", this.#describeFull());
     // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
     const isKeyed = after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
-    const usable = isKeyed ? free : free - reserve;
+    const usable = isKeyed ? keyedFree : free - reserve;
     let total = isPrepaid ? written : 0;
     for (const [address, bytes] of growth) {
       if (bytes <= 0) continue;
@@ -208,18 +240,32 @@ export class StorageLimit {
       const pinnedTotal = this.#usage.pinnedTotal + this.#pending.total + pinned;
       if (pinned > 0) this.#checkShare(address, pinned, getPinnedShare(room, pinnedTotal), true);
     }
-    return [total, written];
+    // Otherwise a completed token would return its creator's whole share, while another network left the history.
+    return { bytes: total, written, writer: isPrepaid ? getPayer(after) || from : from };
+  }
+
+  /**
+   * A hostile client can leave several times the history that its token has prepaid. Once that endangers the store, it
+   * must stop, or the store would reach the ceiling at which everybody's prepaid changes are rejected.
+   */
+  #hasOverdrawn(cluster: Cluster, size: number): boolean {
+    if (cluster.createdBy !== undefined || this.#options.trustsClients === true) return false;
+    const { capacity, used } = this.#usage.space;
+    if (capacity === undefined || used <= NEW_DATA_UNTIL * capacity) return false;
+    const history = this.#usage.getHistory(identifyClient(getPayer(cluster)), "network");
+    return history > HEAVY_HISTORY_PART * capacity || size > HEAVY_TOKEN_FACTOR * prepaidBytes(cluster);
   }
 
   #checkShare(from: string, bytes: number, share: number, isPinned: boolean): void {
-    const { network, address } = identifyClient(from);
-    const getHeld = (name: string): number =>
-      (isPinned ? this.#usage.getPinned(name) : this.#usage.of(name)) + this.#pending.of(name);
-    const used = getHeld(network);
-    if (fitsShare({ network: used + bytes, address: getHeld(address) + bytes }, share)) return;
+    const client = identifyClient(from);
+    const getHeld = (level: ClientLevel): number =>
+      (isPinned ? this.#usage.getPinned(client, level) : this.#usage.get(client, level)) +
+      this.#pending.get(client, level);
+    const used = getHeld("network");
+    if (fitsShare({ network: used + bytes, address: getHeld("address") + bytes }, share)) return;
     const kind = isPinned ? " in unfinished tokens, signed tokens and other data that cannot be evicted" : "";
     this.#refuse(from, "network", {
-      problem: `the network ${network} holds ${binarySize(used)} of the registry${kind}, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
+      problem: `the network ${client.network} holds ${binarySize(used)} of the registry${kind}, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
       advice: "delete tokens that you no longer need, or try again later",
     });
   }
@@ -227,6 +273,8 @@ export class StorageLimit {
   #room(): {
     readonly limit: number;
     readonly free: number;
+    /** The same for clients with a key. Strangers can exceed the limit with history, so that does not count here. */
+    readonly keyedFree: number;
     /** The last bytes of `free`, which need a key. */
     readonly reserve: number;
     /** The bytes that clients without a key could use in an empty registry. */
@@ -235,18 +283,23 @@ export class StorageLimit {
     readonly hasSpareRoom: boolean;
   } {
     const { storageBytesMax, trustsClients } = this.#options;
-    const { space, keepsHistory, total } = this.#usage;
+    const { space, keepsHistory, total, heldTotal } = this.#usage;
     const capacity = space.capacity ?? Math.max(ASSUMED_CAPACITY, 2 * (storageBytesMax ?? 0));
     const limit = storageBytesMax ?? Math.min(Math.floor(capacity / 2), DEFAULT_BYTES_MAX);
     const { total: pending } = this.#pending;
     const charged = trustsClients === true ? space.used : total;
     const size = Math.min(limit, NEW_DATA_UNTIL * capacity);
     const reserve = Math.floor(size * KEYED_PART);
+    const free = Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending);
+    const freeOfHistory = Math.floor(
+      Math.min(limit - heldTotal, KEYED_UNTIL * capacity - space.used) - pending,
+    );
     return {
       limit,
       reserve,
       room: size - reserve,
-      free: Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending),
+      free,
+      keyedFree: keepsHistory && trustsClients !== true ? freeOfHistory : free,
       hasSpareRoom: space.used + pending < SPARE_ROOM_UNTIL * capacity,
       // Without history, a prepaid change is small and a deletion needs no space.
       isAtCeiling: keepsHistory && space.used + pending > PREPAID_UNTIL * capacity,
@@ -263,10 +316,13 @@ export class StorageLimit {
 
   #refuse(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
     this.#refused[bound]++;
-    const { network } = identifyClient(from);
-    this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
+    this.countRejection(from);
     throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
       advice,
     });
   }
+}
+
+function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {
+  return networks.toSorted((a, b) => b.bytes - a.bytes);
 }

@@ -6,6 +6,10 @@ export class ClientTally {
   /** Amounts of 0 are removed. */
   readonly #amounts = { network: new Map<string, number>(), address: new Map<string, number>() };
 
+  get networks(): ReadonlyMap<string, number> {
+    return this.#amounts.network;
+  }
+
   get(client: Client, level: ClientLevel): number {
     return this.#amounts[level].get(client[level]) ?? 0;
   }

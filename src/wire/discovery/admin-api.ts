@@ -40,7 +40,7 @@ export interface NetworkUse {
   /** An IPv4 /24, an IPv6 /48, or `key NAME`. It is empty for tokens whose creator is unknown. */
   readonly network: string;
   readonly bytes: number;
-  /** The requests that this front end has rejected for lack of room since its start. */
+  /** The requests and connections that this front end's limits have rejected since its start. */
   readonly rejections: number;
 }
 
@@ -68,13 +68,23 @@ export interface PurgeResult {
   readonly next?: string | undefined;
 }
 
-/** Returns the networks that hold more than `bytes`, without the keys. @param among Leaves out all other networks. */
-export function selectNetworks({ networks }: StorageUse, bytes: number, among?: readonly string[]): string[] {
+export interface NetworkFilters {
+  /** Leaves out all other networks. */
+  readonly among?: readonly string[] | undefined;
+  /** In KiB. */
+  readonly largerThan?: number | undefined;
+  readonly minRejections?: number | undefined;
+}
+
+/** Returns the networks that match every filter, without the keys. */
+export function selectNetworks(
+  { networks }: StorageUse,
+  { among, largerThan = 0, minRejections = 0 }: NetworkFilters,
+): string[] {
   return networks
-    .filter(
-      (it) => it.bytes > bytes && /^\S+\/\d+$/.test(it.network) && (among?.includes(it.network) ?? true),
-    )
-    .map(({ network }) => network);
+    .filter((it) => it.bytes > largerThan * 1024 && it.rejections >= minRejections)
+    .map(({ network }) => network)
+    .filter((network) => /^\S+\/\d+$/.test(network) && (among?.includes(network) ?? true));
 }
 
 /** Adds counts to the sums of their networks. */

@@ -75,6 +75,12 @@ test("token purge cleans up after the large networks that token networks shows, 
   const run = async (...args: string[]) =>
     (await quorate(["token", ...args, "--server", service.url, "--access-key-file", adminKeyFile])).stdout;
   expect(await run("purge", "--larger-than=10")).toContain("This would delete 2 tokens and 0 tombstones");
-  expect(await run("purge", "--larger-than=10", "--yes")).toContain("Deleted 2 tokens and 0 tombstones");
-  expect(await run("networks")).toMatch(/^NETWORK.*\n192\.0\.2\.0\/24 .*\n\n.* are free\n$/);
+  for (const from of ["192.0.2.1", "198.51.100.1", "198.51.100.2", "2001:db8::1", "2001:db8::2"])
+    discovery.countRejection(from);
+  expect(await run("purge", "--min-rejections=2", "--newer-than=2h", "--yes")).toContain(
+    "Deleted 2 tokens and 0 tombstones",
+  );
+  expect(await run("networks")).toMatch(
+    /^NETWORK.*\n192\.0\.2\.0\/24 .* 1\n(.* 0 B\S* +2\n){2}\n.* are free\n$/i,
+  );
 });

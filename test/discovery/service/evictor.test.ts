@@ -160,6 +160,30 @@ test("a purge previews, keeps protected tokens, and deletes the tombstones of si
   await expect(purge({ includesProtected: true }, undefined, OPERATOR)).rejects.toThrow("no filter is set");
 });
 
+test("a purge that is cut short can be run again, and spares what has changed since its preview", async () => {
+  const { discovery, registry, clock, create, isLive } = await open();
+  const [booting] = await Promise.all([create(HONEST), create(HONEST), create(HONEST), create(HONEST)]);
+  clock.now += HOUR_MS;
+  const query = { networks: ["192.0.2.0/24"], includesProtected: false, previewedAt: clock.now };
+  expect((await discovery.evictor.purge(query, undefined)).networks).toMatchObject([{ tokens: 4 }]);
+  await discovery.register(request(1, { token: booting.token }));
+  clock.now += 1;
+  const later = await create(HONEST);
+  clock.now += HOUR_MS;
+
+  const update = registry.update.bind(registry);
+  let updates = 0;
+  registry.update = (token, decide) =>
+    ++updates === 2 ? Promise.reject(new Error("cut short")) : update(token, decide);
+  await expect(discovery.evictor.purge(query, undefined, OPERATOR)).rejects.toThrow("cut short");
+  await registry.settled();
+  expect((await discovery.evictor.purge(query, undefined, OPERATOR)).networks).toMatchObject([
+    { tokens: 1, protected: 1 },
+  ]);
+  expect([await isLive(booting.token), await isLive(later.token)]).toEqual([true, true]);
+  expect((await registry.scan(undefined)).states).toHaveLength(2);
+});
+
 test("an admin key creates tokens in a full registry, and the API and the console show who filled it and delete their tokens", async () => {
   const key = "admin-secret-0123456789";
   const adminKeyFile = join(temporaryFolder(), "admin");

@@ -12,6 +12,8 @@ import {
   type StorageOptions,
 } from "#discovery/service/storage-limit.ts";
 import { codeOf, RefusedError } from "#lib/errors.ts";
+import { identifyClient } from "#lib/limits/client.ts";
+import { ClientTally } from "#lib/limits/client-tally.ts";
 import { idOf, NOW, newCluster, registered, request } from "../support/make.ts";
 
 const KIB = 1024;
@@ -26,8 +28,14 @@ class FakeUsage extends Usage {
   space: { capacity: number | undefined; used: number } = { capacity: 1000 * MIB, used: 0 };
   readonly written: [address: string, bytes: number][] = [];
 
+  readonly versions = new ClientTally();
+
+  protected override get history(): readonly ClientTally[] {
+    return [this.versions];
+  }
+
   hold(address: string, bytes: number): void {
-    this.held.add(address, bytes);
+    this.held.add(identifyClient(address), bytes);
   }
 
   override wrote(address: string, bytes: number): void {
@@ -151,6 +159,50 @@ test("a store with history takes prepaid changes up to 85 % of its capacity, and
   usage.space.used += 1;
   expect(pay()).toBe("storage_full");
   expect(() => limit.checkWritable()).toThrow(expect.objectContaining({ code: "registry_full" }));
+});
+
+test("the history of a prepaid change is charged to the token's creator, whichever network sends it", () => {
+  const { usage, charge } = open();
+  usage.keepsHistory = true;
+  charge(CLUSTER, registered(CLUSTER, request(1)), { isPrepaid: true }, "198.51.100.1");
+  expect(usage.written).toEqual([[FROM, expect.any(Number)]]);
+});
+
+test("history that exceeds the limit stops neither clients with a key nor the bootstraps of other networks", () => {
+  const { usage, charge } = open();
+  const hostile = newCluster(3, { caller: { from: "198.51.100.1" } });
+  const keyed = newCluster(3, { caller: { from: FROM, keyName: "ops" } });
+  const bloated = {
+    ...CLUSTER,
+    refusals: [{ time: NOW, name: "", address: FROM, reason: "x".repeat(2 * PRICE) }],
+  };
+  const register = (cluster: Cluster) =>
+    charge(cluster, registered(cluster, request(1)), { isPrepaid: true });
+  usage.keepsHistory = true;
+  usage.versions.add(identifyClient("198.51.100.2"), 600 * MIB);
+  usage.space.used = 600 * MIB;
+  expect([hostile, bloated].map(register)).toEqual(["ok", "ok"]);
+  usage.space.used += 1;
+  expect([hostile, bloated, CLUSTER, keyed].map(register)).toEqual([
+    "storage_full",
+    "storage_full",
+    "ok",
+    "ok",
+  ]);
+  expect([charge(), charge(undefined, keyed)]).toEqual(["storage_full", "ok"]);
+});
+
+test("the list of networks has the largest ones, and those with the most rejections", () => {
+  const { usage, limit } = open();
+  for (let n = 1; n <= 30; n++) usage.hold(`10.0.${n}.1`, (n * 7) % 31);
+  usage.versions.add(identifyClient("10.0.1.1"), 100);
+  for (const from of [FROM, NEIGHBOUR, "10.0.1.1"]) limit.countRejection(from);
+  expect(limit.describe(4).networks).toEqual([
+    { network: "10.0.1.0/24", bytes: 107, rejections: 1 },
+    { network: "10.0.22.0/24", bytes: 30, rejections: 0 },
+    { network: "10.0.13.0/24", bytes: 29, rejections: 0 },
+    { network: "192.0.2.0/24", bytes: 0, rejections: 2 },
+  ]);
 });
 
 test("a token above 1 MiB takes only changes that cost nobody anything", () => {

@@ -5,6 +5,7 @@ import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { codeOf } from "#lib/errors.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import { Deployment } from "#test/sim/registry/deployment.ts";
 import { writesOf } from "#test/sim/registry/memory-etcd.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
@@ -118,6 +119,10 @@ test("in a full registry, existing tokens complete, report, announce and can be 
     await send(discovery, key, report(clock.now, hour + 1, { members }));
   for (let round = 0; round < 3; round++, clock.now += 120_000)
     for (let n = 1; n <= 10; n++) await send(discovery, key, announcement(clock.now, n, "no-quorum"));
+  for (let sequence = 7; sequence < 13; sequence++) {
+    await send(discovery, key, report(clock.now, sequence, { members }));
+    clock.now += 5 * 60_000;
+  }
   await discovery.retire(token, caller);
   await send(discovery, key, { purpose: "deletion", time: clock.now });
 });
@@ -127,7 +132,12 @@ test("a stranger's proxies, refusals and deletions are charged to the stranger, 
   await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1" } });
   await discovery.register(request(1, { token }));
   const other = await discovery.createCustom("discovery/b" as Token, 2, { caller: { from: "192.0.2.1" } });
-  const before = usage.of("192.0.2.1");
+  // The creator has prepaid a deletion for each place, and the registrations around them.
+  for (const n of [40, 41, 42]) {
+    await discovery.register(request(n, { token: other.cluster.token, from }));
+    await discovery.remove(other.cluster.token, idOf(n), caller);
+  }
+  const before = usage.get(identifyClient("192.0.2.1"), "address");
   for (let n = 2; n < 8; n++) {
     await discovery.register(request(n, { token: other.cluster.token, from }));
     await discovery.remove(other.cluster.token, idOf(n), caller);
@@ -136,7 +146,7 @@ test("a stranger's proxies, refusals and deletions are charged to the stranger, 
   let outcome: string | undefined = "ok";
   for (let n = 2; n < 32 && outcome === "ok"; n++)
     outcome = await outcomeOf(discovery.register(request(n, { token, from, value: longValueOf(n) })));
-  expect([outcome, usage.of("192.0.2.1")]).toEqual(["share_used", before]);
+  expect([outcome, usage.get(identifyClient("192.0.2.1"), "address")]).toEqual(["share_used", before]);
 });
 
 test("a restart counts the same charges, including those for tombstones", async () => {
@@ -145,9 +155,11 @@ test("a restart counts the same charges, including those for tombstones", async 
   await first.discovery.retire((await create(first.discovery, from)).token);
   await first.discovery.close();
   const { discovery, usage } = await open({}, first.folder);
-  await expect.poll(() => usage.of("2001:db8::/48")).toBe(456);
+  await expect.poll(() => usage.get(identifyClient(from), "network")).toBe(456);
   // The history in etcd, which is half of this share, then counts only towards the total.
-  await expect.poll(() => usage.of("192.0.2.1")).toBeGreaterThan((usage.keepsHistory ? 0.04 : 0.1) * 4 * MIB);
+  await expect
+    .poll(() => usage.get(identifyClient("192.0.2.1"), "address"))
+    .toBeGreaterThan((usage.keepsHistory ? 0.04 : 0.1) * 4 * MIB);
   await fill(discovery, "192.0.2.1");
   expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
 });
@@ -158,6 +170,16 @@ test("expiry returns a network's share", async () => {
   clock.now += 3 * HOUR_MS;
   // The history in etcd stays until a compaction.
   await expect.poll(() => usage.total).toBeLessThan(usage.keepsHistory ? 36_000 : 1);
+});
+
+test("a network gains no room by letting another one complete its tokens", async () => {
+  const { discovery, usage } = await open({ storageBytesMax: MIB });
+  const bootstrap = async () => {
+    const created = await create(discovery, "192.0.2.1");
+    for (const n of [1, 2, 3]) await discovery.register(request(n, { token: created.token, from }));
+  };
+  while ((await outcomeOf(bootstrap())) === "ok");
+  expect(usage.total).toBeLessThan(0.125 * MIB);
 });
 
 type Attack = (discovery: Discovery, n: number) => Promise<unknown>;

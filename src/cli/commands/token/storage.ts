@@ -1,6 +1,6 @@
 /** `quorate token networks` and `quorate token purge`: who uses a service's storage, and the deletion of tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { LARGER_THAN, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
@@ -19,7 +19,8 @@ export const networks = defineCommand({
 Usage: quorate token networks [FLAGS]
 
 A network is an IPv4 /24 or an IPv6 /48. Tokens that were created with a key are listed under that key.
-REJECTIONS counts the requests that this front end has rejected for lack of room since it started.
+REJECTIONS counts what this front end has rejected since it started, because of --storage-limit,
+--rate-limit or --client-limit.
 `,
   examples: ["quorate token networks --access-key-file admin.key"],
   argumentWords: [],
@@ -34,7 +35,7 @@ REJECTIONS counts the requests that this front end has rejected for lack of room
 
 export const purge = defineCommand({
   flags: {
-    Filters: { ...PURGE_FILTERS, "larger-than": LARGER_THAN },
+    Filters: { ...PURGE_FILTERS, ...NETWORK_FILTERS },
     Deletion: { yes: withoutVariable(boolean("delete the tokens, instead of only counting them")) },
     ...COMMON_FLAGS,
   },
@@ -49,21 +50,29 @@ A purge leaves no tombstone, so a running cluster creates its signed token again
 `,
   examples: [
     "quorate token purge --network 203.0.113.0/24 --access-key-file admin.key",
-    "quorate token purge --larger-than 1024 --include-protected --yes --access-key-file admin.key",
+    "quorate token purge --min-rejections 100 --newer-than 2h --include-protected --access-key-file admin.key",
   ],
   argumentWords: [],
   async run(values, _, { given }) {
-    const { network, largerThan, label, olderThan, newerThan, includeProtected, yes } = values;
-    if ([network, largerThan, label, olderThan, newerThan].every((filter) => filter === undefined))
+    const { network, largerThan, minRejections, label, olderThan, newerThan, includeProtected, yes } = values;
+    if (
+      [network, largerThan, minRejections, label, olderThan, newerThan].every(
+        (filter) => filter === undefined,
+      )
+    )
       throw new UsageError("no filter is set, so this would delete every token", {
-        advice: "add --network, --larger-than, --label, --older-than or --newer-than",
+        advice: "add --network, --larger-than, --min-rejections, --label, --older-than or --newer-than",
       });
     const client = adminClient(values, given);
     const counts = await client.purge({
       networks:
-        largerThan === undefined
+        largerThan === undefined && minRejections === undefined
           ? network
-          : selectNetworks(await client.showStorage(NETWORKS_MAX), largerThan * 1024, network),
+          : selectNetworks(await client.showStorage(NETWORKS_MAX), {
+              among: network,
+              largerThan,
+              minRejections,
+            }),
       label,
       olderThanMs: olderThan,
       newerThanMs: newerThan,

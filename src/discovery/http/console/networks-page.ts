@@ -1,9 +1,10 @@
 /** The networks that use the storage, and the deletion of their tokens in bulk after a preview. */
 import { html } from "hono/html";
-import { LARGER_THAN, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, optional, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
 import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";
+import { integer } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import {
   addPurgeCounts,
@@ -22,7 +23,11 @@ import { formOf, queryOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
 
 const ROWS_MAX = 50;
-const FIELDS = { ...PURGE_FILTERS, "larger-than": LARGER_THAN };
+const FIELDS = {
+  ...PURGE_FILTERS,
+  ...NETWORK_FILTERS,
+  "previewed-at": optional(integer("time of the preview", 0, 0, Number.MAX_SAFE_INTEGER)),
+};
 
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
 export function serveNetworks(
@@ -51,15 +56,21 @@ function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQu
     .filter(([name]) => name === "network")
     .flatMap((field) => readParameters(FIELDS, new URLSearchParams([field])).network ?? []);
   const networks = named.length === 0 ? undefined : named;
+  const { largerThan, minRejections } = values;
   return {
     networks:
-      values.largerThan === undefined
+      largerThan === undefined && minRejections === undefined
         ? networks
-        : selectNetworks(discovery.describeStorage(NETWORKS_MAX), values.largerThan * 1024, networks),
+        : selectNetworks(discovery.describeStorage(NETWORKS_MAX), {
+            among: networks,
+            largerThan,
+            minRejections,
+          }),
     label: values.label,
     olderThanMs: values.olderThan,
     newerThanMs: values.newerThan,
     includesProtected: values.includeProtected,
+    previewedAt: values.previewedAt ?? Math.ceil(discovery.now()),
   };
 }
 
@@ -84,11 +95,12 @@ function renderList(use: StorageUse, path: string, hasDeleted: boolean): PageCon
     rejections,
   ]);
   const main = html`<h1>${title}</h1>${hasDeleted ? banner("good", "Tokens deleted", html``) : ""}
-<p>${binarySize(use.free_bytes)} of ${binarySize(use.limit_bytes)} are free. Rejections count the requests that this front end has rejected for lack of room since it started.</p>
+<p>${binarySize(use.free_bytes)} of ${binarySize(use.limit_bytes)} are free. Rejections count what this front end has rejected since it started, because of the storage limit, the rate limit or the client limit.</p>
 ${rows.length === 0 ? html`<p class="empty">No network uses any storage.</p>` : renderTable(["Network", "Storage", "Rejections"], rows)}
 <section><h2>Delete tokens in bulk</h2><form action="${path}" class="card fields"><input type="hidden" name="preview" value="true">
 <label>Networks<span>Such as 203.0.113.0/24, with commas between them</span><input name="network" autocomplete="off" spellcheck="false"></label>
 <label>Networks larger than<span>In KiB</span><input name="larger-than" type="number" min="0"></label>
+<label>Networks with rejections<span>At least this many, such as 100</span><input name="min-rejections" type="number" min="1"></label>
 <label>Label<input name="label" autocomplete="off" spellcheck="false"></label>
 <label>Older than<span>Such as 2d</span><input name="older-than" autocomplete="off"></label>
 <label>Newer than<span>Such as 90m</span><input name="newer-than" autocomplete="off"></label>
@@ -116,13 +128,14 @@ ${isEmpty ? "" : html`<p>This frees ${binarySize(total.bytes)} in ${plural(count
   return { title, main };
 }
 
-/** The networks are named one by one, so that a network which grows after the preview is not deleted unseen. */
+/** The networks are named one by one, and the time is fixed, so that nothing that is added after the preview is deleted unseen. */
 function renderFields({
   networks = [],
   label,
   olderThanMs,
   newerThanMs,
   includesProtected,
+  previewedAt,
 }: PurgeQuery): Markup {
   const fields = [
     ...networks.map((network) => ["network", network]),
@@ -130,6 +143,7 @@ function renderFields({
     ["older-than", olderThanMs === undefined ? undefined : `${olderThanMs}ms`],
     ["newer-than", newerThanMs === undefined ? undefined : `${newerThanMs}ms`],
     ["include-protected", includesProtected ? "true" : undefined],
+    ["previewed-at", previewedAt],
   ].filter(([, value]) => value !== undefined);
   return html`${fields.map(([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}`;
 }

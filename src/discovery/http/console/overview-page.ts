@@ -62,7 +62,7 @@ export class OverviewPage {
       { ...view.count("created"), href: `${root}admin/list` },
       { ...view.count("completed"), href: `${root}admin/list?filter=complete` },
       { ...view.timeToComplete(), href: `${root}admin/list?filter=waiting` },
-      { ...view.count("refused"), href: `${root}docs/discovery/access#read-the-log` },
+      { ...view.count("refused"), href: `${root}admin/networks` },
       { ...view.count("queries"), href: `${root}docs/reference/metrics` },
       { ...view.storage(storage.limit - storage.free, storage.limit), href: root + STORAGE_DETAILS },
     ];

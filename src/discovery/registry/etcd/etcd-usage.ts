@@ -1,8 +1,10 @@
 /** The usage of a registry in etcd: its tokens, their uncompacted versions, and the size of the whole database. */
+import { identifyClient } from "#lib/limits/client.ts";
+import { ClientTally } from "#lib/limits/client-tally.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { HealthTally } from "../health-tally.ts";
 import type { StoreStats } from "../store.ts";
-import { type Space, Tally, Usage } from "../usage.ts";
+import { type Space, Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
@@ -21,8 +23,8 @@ export class EtcdUsage extends Usage {
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
   /** The versions written up to `#olderUntil`, and those since. A compaction of that revision frees the older ones. */
-  #older = new Tally();
-  #newer = new Tally();
+  #older = new ClientTally();
+  #newer = new ClientTally();
   #olderUntil = 1;
   #isCompacted = false;
   #warnAt = 0;
@@ -58,14 +60,14 @@ export class EtcdUsage extends Usage {
     return this.#stats;
   }
 
-  protected override get history(): readonly Tally[] {
+  protected override get history(): readonly ClientTally[] {
     return [this.#older, this.#newer];
   }
 
   /** A record does not name its writer, so each front end assumes that the client does the same at all others. */
   override wrote(address: string, bytes: number): void {
     const everywhere = bytes * this.#clocks.frontEnds;
-    this.#newer.add(address, everywhere);
+    this.#newer.add(identifyClient(address), everywhere);
     this.#unmeasured += everywhere;
     this.#recent += everywhere;
   }
@@ -101,8 +103,8 @@ export class EtcdUsage extends Usage {
   }
 
   async #countAll(revision: number): Promise<void> {
-    const held = new Tally();
-    this.pinned = new Tally();
+    const held = new ClientTally();
+    this.pinned = new ClientTally();
     [this.held, this.health, this.#stats, this.#countedAt] = [held, new HealthTally(), NO_TOKENS, revision];
     try {
       for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
@@ -128,7 +130,7 @@ export class EtcdUsage extends Usage {
       if (!this.#isCompacted) this.#warnOfHistory(revision);
     } catch (error) {
       if (!(error instanceof EtcdError && error.is("compacted"))) return;
-      [this.#older, this.#newer, this.#olderUntil] = [this.#newer, new Tally(), revision];
+      [this.#older, this.#newer, this.#olderUntil] = [this.#newer, new ClientTally(), revision];
       this.#isCompacted = true;
     }
   }

@@ -38,7 +38,7 @@ import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
-/** A report after this pause is free. Where the store keeps old versions, the sender pays for more frequent ones. */
+/** A report after this pause is free. In a crowded store that keeps old versions, the sender pays for more frequent ones. */
 const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
@@ -239,7 +239,12 @@ function follow(
   if (!isRenewal) return { ...prepay(state, isFree, now), events: 1 };
   // The prepaid messages are kept for changes of the members. Only other records raise the DNS serial.
   const hasSameRecords = unhealthyMembers(report.health).join() === unhealthyMembers(last.health).join();
-  return { state, isPrepaid: isFree, events: hasSameRecords ? 0 : 1 };
+  return {
+    state,
+    isPrepaid: isFree,
+    usesSpareRoom: isReportDue(cluster, now),
+    events: hasSameRecords ? 0 : 1,
+  };
 }
 
 /** @param isFree Whether the change is prepaid without using one of the token's prepaid messages. */

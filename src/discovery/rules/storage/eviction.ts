@@ -10,8 +10,8 @@ const MINUTE_MS = 60_000;
 const UNUSED_PROTECTED_MS = 15 * MINUTE_MS;
 /** A bootstrap that has begun waits this long for each further member. */
 const BOOTSTRAP_PROTECTED_MS = 24 * 60 * MINUTE_MS;
-/** A running cluster reports every five minutes. */
-const REPORT_PROTECTED_MS = 60 * MINUTE_MS;
+/** A running cluster reports every five minutes, but a full registry in etcd may accept only one report an hour. */
+const REPORT_PROTECTED_MS = 90 * MINUTE_MS;
 /** For this long after the last registration, the founders may still be reading the list of members. */
 const JUST_FOUNDED_MS = MINUTE_MS;
 /** The tombstone of an evicted token only explains the error, so it need not last. */

@@ -15,6 +15,8 @@ export interface PurgeQuery {
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
   readonly includesProtected: boolean;
+  /** The time of the preview, in milliseconds since 1970. Ages count until then, and newer tokens do not match. */
+  readonly previewedAt?: number | undefined;
 }
 
 /** @throws RefusedError bad_parameter if the query would select the whole registry. */
@@ -28,11 +30,12 @@ export function checkPurgeQuery({ networks, label, olderThanMs, newerThanMs }: P
 /** @param now Milliseconds since 1970. @returns `kept` for a match that is protected, and undefined if it is no match. */
 export function judgePurge(
   state: Cluster | Tombstone,
-  { networks, label, olderThanMs, newerThanMs, includesProtected }: PurgeQuery,
+  { networks, label, olderThanMs, newerThanMs, includesProtected, previewedAt }: PurgeQuery,
   now: number,
 ): "deleted" | "kept" | undefined {
-  const ageMs = now - (isCluster(state) ? state.createdAt : state.at);
+  const ageMs = (previewedAt ?? now) - (isCluster(state) ? state.createdAt : state.at);
   const isMatch =
+    (previewedAt === undefined || ageMs >= 0) &&
     (networks === undefined || networks.includes(identifyClient(getPayer(state)).network)) &&
     (label === undefined || (isCluster(state) && state.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
