@@ -1,6 +1,7 @@
 /** Serves one of the agent's apps at one address, within limits that keep one caller from shutting out the others. */
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
+import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
@@ -37,7 +38,7 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): P
   // HAProxy's checks use HTTP/1.0 without a Host header, which hono rejects unless it has a default.
   const handle = getRequestListener(app.fetch, { hostname: "localhost" });
   const warn = throttledLog((msg, fields) => options.logger.warn(msg, fields));
-  const open = new Set<Socket>();
+  const open = new FairPool<Socket>();
   const verified = new WeakSet<Socket>();
   return Listener.open({
     ...options,
@@ -46,7 +47,10 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): P
     hasSmallBodies: true,
     admits(socket) {
       if (open.size >= CONNECTIONS_MAX) evictOne(open, verified);
-      open.add(socket.once("close", () => open.delete(socket)));
+      open.add(
+        socket.once("close", () => open.delete(socket)),
+        socket.remoteAddress ?? "",
+      );
       return true;
     },
     onRequest(incoming, outgoing) {
@@ -62,12 +66,11 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): P
 }
 
 /**
- * Ends the oldest connection of the address that has the most, and prefers one that has not shown a certificate.
+ * Ends the oldest connection of the heaviest network's heaviest address, and prefers one that has not shown a certificate.
  * Rejecting the new connection instead would let anybody block the port with idle ones.
  */
-function evictOne(open: Set<Socket>, verified: WeakSet<Socket>): void {
-  const byAddress = Map.groupBy(open, (socket) => socket.remoteAddress);
-  const busiest = [...byAddress.values()].reduce((most, each) => (each.length > most.length ? each : most));
+function evictOne(open: FairPool<Socket>, verified: WeakSet<Socket>): void {
+  const busiest = [...open.heaviest];
   const evicted = busiest.find((socket) => !verified.has(socket)) ?? busiest[0];
   if (evicted !== undefined) open.delete(evicted.destroy());
 }

@@ -2,6 +2,7 @@
 
 import { randomInt } from "node:crypto";
 import { identifyNetwork } from "#lib/limits/client.ts";
+import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster } from "../rules/cluster.ts";
@@ -58,7 +59,7 @@ interface ClusterPart extends ZonePart {
   readonly origin: string;
 }
 
-/** The most queries waiting for the registry. Further queries get SERVFAIL, which resolvers retry. */
+/** The most queries waiting for the registry. Further queries of busy networks get SERVFAIL, which resolvers retry. */
 const PENDING_MAX = 4096;
 
 export class Responder {
@@ -73,7 +74,7 @@ export class Responder {
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
-  #pending = 0;
+  readonly #pending = new InFlightLimit(PENDING_MAX);
 
   /** @throws UsageError for an invalid zone, domain or name server. */
   constructor(options: ResponderOptions) {
@@ -88,7 +89,7 @@ export class Responder {
 
   /**
    * Accepts any bytes, which must not change until the reply is ready. The caller owns the reply.
-   * @param from The source address of a UDP query. TCP clients take turns in their lanes instead.
+   * @param from The source address of the query.
    * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
    */
   respond(message: Uint8Array, transport: Transport, from?: string): DnsReply | Promise<DnsReply> {
@@ -116,7 +117,7 @@ export class Responder {
     const zone = zoneOf(this.zones, name);
     if (zone === undefined) return bareReply(query, message, RCODE.REFUSED);
     this.#misses++;
-    return this.#lookUp(query, message, bytesMax, zone, name, from && identifyNetwork(from));
+    return this.#lookUp(query, message, bytesMax, zone, name, transport, from);
   }
 
   zoneNamed(name: string): Zone | undefined {
@@ -199,7 +200,8 @@ export class Responder {
     bytesMax: number,
     zone: Zone,
     name: string,
-    network: string | undefined,
+    transport: Transport,
+    from: string | undefined,
   ): DnsReply | Promise<DnsReply> {
     const label = name === zone.name ? undefined : childLabel(name, zone.name);
     const scope = this.#scopeOf(zone, label);
@@ -210,16 +212,18 @@ export class Responder {
       return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
     };
     if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
+    const network = identifyNetwork(from ?? "");
+    // TCP clients take turns in their lanes instead.
+    const isQueued = transport === "udp" && from !== undefined;
     // The address may be forged, so its owner must still be able to ask over TCP.
-    if (network !== undefined && this.#queues.isFull(network))
+    if (isQueued && this.#queues.isFull(network))
       return this.#truncations.take() ? bareReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
-    if (this.#pending >= PENDING_MAX) return bareReply(query, message, RCODE.SERVFAIL);
-    this.#pending++;
+    if (!this.#pending.take(network)) return bareReply(query, message, RCODE.SERVFAIL);
     const lookUp = (): Promise<LookupOutcome> =>
       this.#lookUpInRegistry(zone, name, label, query.type, generation);
-    return (network === undefined ? lookUp() : this.#queues.run(network, lookUp))
+    return (isQueued ? this.#queues.run(network, lookUp) : lookUp())
       .then(cacheAndReply)
-      .finally(() => this.#pending--);
+      .finally(() => this.#pending.release(network));
   }
 
   async #lookUpInRegistry(

@@ -4,6 +4,7 @@
  */
 
 import { createServer, type Server, type Socket } from "node:net";
+import { FairPool } from "#lib/limits/fair-pool.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { laneOf } from "#lib/limits/scheduler.ts";
 import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
@@ -22,7 +23,7 @@ export type TcpHandler = (
 ) => Uint8Array | undefined | Promise<DnsReply> | AsyncIterable<Uint8Array>;
 
 export interface TcpLimits {
-  /** Beyond this total, the connection that has been idle longest is closed. */
+  /** Beyond this total, the client that has the most connections loses the one that has been idle longest. */
   readonly connectionsMax: number;
   /** The limit per address (per /64 for IPv6). Further connections are closed at once. */
   readonly connectionsPerClientMax: number;
@@ -44,12 +45,15 @@ export const TCP_LIMITS: TcpLimits = {
 /** A network gets this many times an address's connections. The usual ten times would be all connections. */
 const TCP_NETWORK_FACTOR = 4;
 
+export type TcpConnections = FairPool<TcpConnection>;
+
 interface Shared {
   readonly limits: TcpLimits;
   readonly answer: TcpHandler;
   readonly onError: (error: unknown) => void;
   /** Ordered by last activity, oldest first. */
   readonly connections: Set<TcpConnection>;
+  readonly byClient: TcpConnections;
 }
 
 export class TcpServer {
@@ -59,8 +63,14 @@ export class TcpServer {
   readonly #clients: PerClientLimit;
   readonly #idleTimer: NodeJS.Timeout;
 
-  constructor(answer: TcpHandler, onError: (error: unknown) => void, limits: TcpLimits) {
-    this.#shared = { limits, answer, onError, connections: new Set() };
+  /** @param byClient Servers that share this also share `connectionsMax`. */
+  constructor(
+    answer: TcpHandler,
+    onError: (error: unknown) => void,
+    limits: TcpLimits,
+    byClient: TcpConnections = new FairPool(),
+  ) {
+    this.#shared = { limits, answer, onError, connections: new Set(), byClient };
     this.#clients = new PerClientLimit(limits.connectionsPerClientMax, TCP_NETWORK_FACTOR);
     this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
     this.server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
@@ -84,7 +94,7 @@ export class TcpServer {
   }
 
   #accept(socket: Socket): void {
-    const { connections, limits } = this.#shared;
+    const { connections, byClient, limits } = this.#shared;
     const client = plainAddress(socket.remoteAddress ?? "");
     const slots = this.#clients.of(client);
     if (!slots.take()) {
@@ -92,12 +102,16 @@ export class TcpServer {
       socket.destroy();
       return;
     }
-    if (connections.size >= limits.connectionsMax) connections.values().next().value?.destroy();
     const connection = new TcpConnection(socket, client, this.#shared);
     socket.once("close", () => {
       slots.release();
       connections.delete(connection);
+      byClient.delete(connection);
     });
+    if (byClient.size <= limits.connectionsMax) return;
+    [...byClient.heaviest]
+      .reduce((idlest, each) => (each.activeAt < idlest.activeAt ? each : idlest))
+      .destroy();
   }
 
   #closeIdle(): void {
@@ -130,6 +144,7 @@ class TcpConnection {
       ?.open(socket)
       .meter(() => socket.writableLength + this.#reader.pending);
     shared.connections.add(this);
+    shared.byClient.add(this, client);
     // Clients often end with a reset. The "close" event follows and cleans up.
     socket.on("error", () => {});
     socket.on("data", (chunk) => {
@@ -154,6 +169,7 @@ class TcpConnection {
     this.#socket.destroy();
     // Do not wait for "close", or a burst of new connections would all evict this same one.
     this.#shared.connections.delete(this);
+    this.#shared.byClient.delete(this);
   }
 
   #touch(): void {

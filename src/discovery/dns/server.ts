@@ -4,6 +4,7 @@ import { networkInterfaces } from "node:os";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, messageOf } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
@@ -11,6 +12,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { Networks } from "#lib/networks.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
+import { divideConnectionLimit } from "#wire/server/connection-limit.ts";
 import { isOutage } from "../registry/store.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
@@ -27,7 +29,7 @@ import {
   type ResponderStats,
   randomSeed,
 } from "./responder.ts";
-import { TCP_LIMITS, type TcpHandler, TcpServer } from "./server-tcp.ts";
+import { TCP_LIMITS, type TcpConnections, type TcpHandler, TcpServer } from "./server-tcp.ts";
 import {
   createStats,
   inUdpLane,
@@ -170,7 +172,10 @@ export class DnsServer {
   async #listen(): Promise<void> {
     const { budget, rateLimit, udpThreads, discovery, zones } = this.#options;
     const onError = this.#onError;
-    const open = (): TcpServer => new TcpServer(this.#answerTcp, onError, { ...TCP_LIMITS, budget });
+    const connectionsMax = Math.min(TCP_LIMITS.connectionsMax, divideConnectionLimit().side);
+    const limits = { ...TCP_LIMITS, connectionsMax, budget };
+    const byClient: TcpConnections = new FairPool();
+    const open = (): TcpServer => new TcpServer(this.#answerTcp, onError, limits, byClient);
     await this.#bindAll(open);
     // A later error, such as running out of file descriptors, affects one client and must not stop the server.
     for (const { tcp } of this.#bound) tcp.server.on("error", onError);
@@ -252,7 +257,7 @@ export class DnsServer {
   readonly #answerTcp: TcpHandler = (query, from) => {
     this.#tcpQueries++;
     try {
-      return this.#transfers.answer(query, from) ?? this.#respond(query, "tcp");
+      return this.#transfers.answer(query, from) ?? this.#respond(query, "tcp", from);
     } catch (error) {
       this.#onError(error);
       return serverFailure(query);

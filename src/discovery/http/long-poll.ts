@@ -36,11 +36,13 @@ export async function answerPoll(
   const cutOff = (): void => {
     if (connection !== undefined) abortResponse(connection);
   };
+  const address = services.clients.addressOf(c);
   const waited = outcomeOf(services, {
     token: key.token,
     id: key.node.type === "member" ? key.node.id : undefined,
     waitIndex: waitIndexOf(parameters) || readIndex + 1,
     timeoutMs: services.options.waitTimeoutMs,
+    from: address,
     signal: ended.signal,
   });
   // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
@@ -51,7 +53,6 @@ export async function answerPoll(
     return v2Response(200, bodyOf(key, settled), index);
   }
 
-  const address = services.clients.addressOf(c);
   const forget = services.polls.add(address, () => ended.abort());
   if (forget === undefined) {
     ended.abort();

@@ -15,10 +15,11 @@ import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
-import { connectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
+import { divideConnectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
 import { Http2Server } from "#wire/server/http2.ts";
 import { Http2Splitter } from "#wire/server/http2-split.ts";
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
+import { OpenConnections } from "#wire/server/open-connections.ts";
 import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/refusal.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
@@ -39,7 +40,7 @@ const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkM
 const KEEP_ALIVE_MS = 75_000;
 /** A response that makes no progress for `--wait-timeout` plus this time loses its connection. */
 const STALLED_MS = 60_000;
-/** The limit per listen address. Further connections are closed at once. An idle one costs about 30 KB (measured). */
+/** The limit for all listen addresses together. An idle connection costs about 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
 
 /** The largest incoming gRPC message. A registration has a few hundred bytes. */
@@ -159,7 +160,7 @@ export class HttpServer {
     const limits: ListenerLimits = {
       headerBytesMax: HEADER_BYTES_MAX,
       headerCountMax: HEADER_COUNT_MAX,
-      connectionsMax: Math.min(CONNECTIONS_MAX, connectionLimit()),
+      connectionsMax: Math.min(CONNECTIONS_MAX, divideConnectionLimit().main),
       ...timeouts,
       keepAliveMs: KEEP_ALIVE_MS,
       stalledMs: waitTimeoutMs + STALLED_MS,
@@ -167,6 +168,7 @@ export class HttpServer {
       writeMs: 0,
     };
     warnOfLowConnectionLimit(logger);
+    const connections = new OpenConnections();
     const redirect = options.redirectApp && requestHandler({ ...options, app: options.redirectApp });
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
@@ -177,6 +179,7 @@ export class HttpServer {
         plain: !secure,
         tls: secure ? options.tls : undefined,
         limits,
+        connections,
         budget: options.budget,
         admits: (socket) => this.#admit(socket),
         forwardedFor: (incoming) => options.clients.forwardedFor(incoming),

@@ -5,6 +5,8 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
+import { identifyClient } from "#lib/limits/client.ts";
+import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { wantedBy } from "#wire/web/accept.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { refuseGone } from "../rules/cluster-rules.ts";
@@ -26,7 +28,7 @@ import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
 import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
 import { warningHeader } from "./warning-header.ts";
 
-/** The most concurrent reads. Further reads get a 503, which etcd retries. After a 429, it would exit. */
+/** The most concurrent reads. Further reads of busy networks get a 503, which etcd retries. After a 429, it would exit. */
 const READS_IN_FLIGHT_MAX = 10_000;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
@@ -42,17 +44,17 @@ interface Located {
 // ---- GET
 
 /** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
-export function limitReads({ discovery, metrics }: HttpServices): HttpMiddleware {
-  let inFlight = 0;
+export function limitReads({ clients, discovery, metrics }: HttpServices): HttpMiddleware {
+  const inFlight = new InFlightLimit(READS_IN_FLIGHT_MAX);
   return async (c, next) => {
     if (c.req.url.includes("wait=")) return next();
-    if (inFlight >= READS_IN_FLIGHT_MAX) {
+    const { network } = identifyClient(clients.addressOf(c));
+    if (!inFlight.take(network)) {
       metrics.shedReads.inc();
       const headers = { "Retry-After": "1" };
       return v2Error("unavailable", "too many requests at once; try again", discovery.baseIndex, headers);
     }
-    inFlight++;
-    return next().finally(() => inFlight--);
+    return next().finally(() => inFlight.release(network));
   };
 }
 

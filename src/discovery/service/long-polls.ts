@@ -14,6 +14,8 @@ export interface WaitRequest {
   /** The index of the first wanted event. 0 waits for the next event. */
   readonly waitIndex: number;
   readonly timeoutMs: number;
+  /** The client's address. */
+  readonly from?: string;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 }
@@ -88,7 +90,7 @@ export class LongPolls {
     const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#tokens.now();
     const timer = setTimeout(onTimeout, timerMs(Math.min(request.timeoutMs, lifeMs))).unref();
     request.signal.addEventListener("abort", endQuietly);
-    this.#polls.add(poll);
+    this.#polls.add(poll, request.from);
     return promise;
   }
 

@@ -1,4 +1,5 @@
 /** A bounded set of long polls or v3 watches, indexed by the token that they wait on. */
+import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { Token } from "../rules/cluster.ts";
 
 /** Enough for the largest cluster, 1,000 members, and all its proxies. Waking a poll takes about 85 µs (measured). */
@@ -8,11 +9,14 @@ const TOTAL_MAX = 100_000;
 const NONE: readonly never[] = [];
 
 export class TokenWaiters<Waiter extends { readonly token: Token }> {
-  readonly #all = new Set<Waiter>();
+  readonly #all = new FairPool<Waiter>();
   readonly #byToken = new Map<Token, Set<Waiter>>();
   readonly #evict: (waiter: Waiter) => void;
 
-  /** @param evict Gets the oldest waiter when a limit is exceeded. It must `delete` it and make its client retry. */
+  /**
+   * @param evict Gets the oldest waiter of a full token, or of the heaviest client if the total is exceeded. It must
+   * `delete` the waiter and make its client retry.
+   */
   constructor(evict: (waiter: Waiter) => void) {
     this.#evict = evict;
   }
@@ -21,12 +25,12 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     return this.#all.size;
   }
 
-  add(waiter: Waiter): void {
+  add(waiter: Waiter, from = ""): void {
     const onToken = this.#byToken.get(waiter.token) ?? new Set();
     this.#byToken.set(waiter.token, onToken.add(waiter));
-    this.#all.add(waiter);
+    this.#all.add(waiter, from);
     if (onToken.size > PER_TOKEN_MAX) this.#evictOldest(onToken);
-    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all);
+    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all.heaviest);
   }
 
   delete(waiter: Waiter): void {
@@ -42,7 +46,7 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   }
 
   all(): Iterable<Waiter> {
-    return this.#all;
+    return this.#all.values();
   }
 
   #evictOldest([oldest]: ReadonlySet<Waiter>): void {

@@ -154,7 +154,7 @@ export class TokenWatchStream {
     const watch = new OpenWatch(this, this.#idFor(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
     this.send({ watchId: watch.id, created: true });
-    this.#allWatches.add(watch);
+    this.#allWatches.add(watch, this.#services.clients.addressOfCall(this.#stream.call));
     if (found.type === "live") watch.changed(found.cluster);
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
   }

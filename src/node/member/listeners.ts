@@ -12,13 +12,10 @@ import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
-import {
-  admitConnections,
-  connectionLimit,
-  warnOfLowConnectionLimit,
-} from "#wire/server/connection-limit.ts";
+import { divideConnectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
 import type { ListenAddress } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
+import { OpenConnections } from "#wire/server/open-connections.ts";
 import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
@@ -197,6 +194,9 @@ const REJECTED = {
   peer: "rejected connection on peer endpoint",
 } as const;
 
+/** Descriptors belong to the whole process. A count for each listener would let two of them use up the reserve. */
+const CONNECTIONS = { client: new OpenConnections(), peer: new OpenConnections() };
+
 /** The options that all listeners of one kind share. */
 function commonOptions(
   side: "client" | "peer",
@@ -205,10 +205,11 @@ function commonOptions(
   limits?: Partial<ListenerLimits>,
 ) {
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  const connectionsMax = divideConnectionLimit()[side === "peer" ? "side" : "main"];
   return {
-    admits: admitConnections(side, logger),
+    connections: CONNECTIONS[side],
     reusePort: config.socketReusePort,
-    limits: { ...CLIENT_LIMITS, connectionsMax: connectionLimit(), ...limits },
+    limits: { ...CLIENT_LIMITS, connectionsMax, ...limits },
     onRejected: (fields: LogFields) => warn(REJECTED[side], fields),
     logger,
   };

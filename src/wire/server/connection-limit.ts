@@ -3,13 +3,12 @@
  * etcd `server/embed/etcd.go` `reservedInternalFDNum`.
  */
 import { readFileSync } from "node:fs";
-import type { Socket } from "node:net";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
 
 const RESERVED = 150;
-/** Peers may use this much of the reserve, so that clients cannot cut a member off from its cluster. */
-const RESERVED_FOR_PEERS = 50;
+/** Peers or DNS clients get this much of the reserve, and this share of the limit. */
+const RESERVED_FOR_SIDE = 50;
+const SIDE_SHARE = 0.1;
 /** Used if the limit on open files is unknown. */
 const FALLBACK = 20_000;
 /** A lower connection limit is reported at the start. */
@@ -21,23 +20,13 @@ export function connectionLimit(limits = readLimits()): number {
   return soft === undefined ? FALLBACK : Math.max(1, Number(soft) - RESERVED);
 }
 
-/** The accepted connections of all listeners that use `admitConnections`. Descriptors belong to the whole process. */
-const open = { client: 0, peer: 0 };
-
-/** Returns a listener's `admits` option. A limit for each listener would let two of them use up the reserve. */
-export function admitConnections(kind: keyof typeof open, logger: Logger): (socket: Socket) => boolean {
-  const limit = connectionLimit();
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-  return (socket) => {
-    const isReserved = kind === "peer" && open.peer < RESERVED_FOR_PEERS;
-    if (!isReserved && open.client + Math.max(0, open.peer - RESERVED_FOR_PEERS) >= limit) {
-      warn("too many open connections; rejecting new connections", { "connections-max": limit });
-      return false;
-    }
-    open[kind] += 1;
-    socket.once("close", () => (open[kind] -= 1));
-    return true;
-  };
+/**
+ * Divides the connection limit, so that a flood of one kind of connections leaves room for the other kind. The main kind
+ * is those of API clients. The side kind is those of a node's peers, or of a service's DNS clients.
+ */
+export function divideConnectionLimit(limit = connectionLimit()): Record<"main" | "side", number> {
+  const side = Math.floor(limit * SIDE_SHARE);
+  return { main: limit - side, side: side + RESERVED_FOR_SIDE };
 }
 
 /** Warns if the limit on open files leaves few connections. Clients would see only closed connections. */

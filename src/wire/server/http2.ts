@@ -17,6 +17,7 @@ import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
 import { identifyClient } from "#lib/limits/client.ts";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
+import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { assignLane, laneOf } from "#lib/limits/scheduler.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
@@ -46,7 +47,10 @@ export interface Http2Options {
   readonly forwardedFor?: ForwardedFor;
   /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
   readonly onFlood?: (socket: Socket) => void;
-  /** Concurrent requests on all connections. More get REFUSED_STREAM, which is safe to retry (RFC 9113 §8.7). */
+  /**
+   * Concurrent requests on all connections. Beyond this, the client that has the most loses its oldest. If that client
+   * has sent the new request, it gets REFUSED_STREAM instead, which is safe to retry (RFC 9113 §8.7).
+   */
   readonly requestsMax: number;
   /** The client's share of `requestsMax` across its connections; undefined means no limit. */
   readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
@@ -72,7 +76,7 @@ export class Http2Server {
   readonly #abandoned = new ClientBuckets(ABANDONED);
   readonly #flooders = new LRUCache<string, true>(FLOODERS);
   readonly #closers = new Set<() => void>();
-  #requests = 0;
+  readonly #requests = new FairPool<ServerHttp2Stream>();
   #isClosing = false;
 
   constructor(options: Http2Options) {
@@ -133,21 +137,31 @@ export class Http2Server {
       return;
     }
     const { socket, slots } = (stream.session && this.#connections.get(stream.session)) ?? {};
-    if (this.#requests >= this.#options.requestsMax || slots?.take() === false) {
+    if (slots?.take() === false) {
       stream.close(constants.NGHTTP2_REFUSED_STREAM);
       return;
     }
-    this.#requests++;
+    this.#requests.add(stream, this.#options.forwardedFor?.(incoming) ?? socket?.remoteAddress ?? "");
     const meter = socket && shareAccount(socket, stream)?.meter(() => debtOf(stream));
     stream.once("close", () => {
-      this.#requests--;
+      this.#requests.delete(stream);
       slots?.release();
       meter?.close();
     });
+    if (this.#requests.size > this.#options.requestsMax) this.#evictRequest(stream);
+    if (!this.#requests.has(stream)) return;
     if (socket !== undefined) assignLane(incoming, laneOf(socket));
     inLane(incoming, outgoing, this.#options.forwardedFor, () => {
       void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
     });
+  }
+
+  #evictRequest(newcomer: ServerHttp2Stream): void {
+    const { heaviest } = this.#requests;
+    const [oldest = newcomer] = heaviest;
+    const evicted = heaviest.has(newcomer) ? newcomer : oldest;
+    this.#requests.delete(evicted);
+    evicted.close(evicted === newcomer ? constants.NGHTTP2_REFUSED_STREAM : constants.NGHTTP2_CANCEL);
   }
 
   /** @returns false if the client has abandoned too many requests. */

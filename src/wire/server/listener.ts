@@ -20,7 +20,8 @@ import { failRequest } from "./fail-request.ts";
 import { type ForwardedFor, inLane } from "./in-lane.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { boundTo, type ListenOptions, listen } from "./listen.ts";
-import { admit, inTurn } from "./pipeline.ts";
+import { OpenConnections } from "./open-connections.ts";
+import { admit, hasUnanswered, inTurn } from "./pipeline.ts";
 import { type HttpRefusal, plainRefusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
 import { rawOf, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
@@ -29,7 +30,7 @@ export interface ListenerLimits {
   /** The size of the request line and headers together. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
-  /** Further connections are closed on arrival. */
+  /** Beyond this number, each new connection closes one of the client that has the most. */
   readonly connectionsMax: number;
   /**
    * The time to receive the headers, from the connection or a later request's first byte. Also limits TLS handshakes.
@@ -56,6 +57,8 @@ export interface ListenerOptions extends ListenOptions {
   readonly tls: ServerTls | undefined;
   /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
+  /** Listeners that share this also share `connectionsMax`, because descriptors belong to the whole process. */
+  readonly connections?: OpenConnections;
   readonly forwardedFor?: ForwardedFor;
   /** Keeps the time of these connections apart from that of clients in the same network. */
   readonly isForPeers?: boolean;
@@ -102,6 +105,10 @@ export class Listener {
   readonly #sockets = new Set<Socket>();
   /** The sockets whose protocol is not known yet. */
   readonly #undetected = new Set<Socket>();
+  /** Maps the TCP socket of an HTTP/1.1 connection to the socket that carries its requests, which differs with TLS. */
+  readonly #http1Sockets = new WeakMap<Socket, Socket>();
+  readonly #connections: OpenConnections;
+  readonly #warn: ReturnType<typeof throttledLog>;
   readonly #latestRequests = new WeakMap<Socket, IncomingMessage>();
   #isClosing = false;
   /** The bound address with each scheme that is served, such as `http://127.0.0.1:2379`. */
@@ -125,6 +132,8 @@ export class Listener {
     const server = createHttp1Server(options);
     this.#options = options;
     this.#server = server;
+    this.#connections = options.connections ?? new OpenConnections();
+    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
     this.#refusal = options.refusal ?? plainRefusal;
     this.#parseHttp1 = takeConnectionHandler(server);
     this.#tls =
@@ -139,7 +148,11 @@ export class Listener {
 
     server.on("connection", (socket: Socket) => this.#accept(socket));
     server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
-    if (options.webSockets === true) serveUpgrades(server, this.#handle.bind(this));
+    if (options.webSockets === true)
+      serveUpgrades(server, (incoming, outgoing) => {
+        this.#http1Sockets.delete(rawOf(incoming.socket));
+        this.#handle(incoming, outgoing);
+      });
     server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
       if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
       else refuse(socket as Socket, this.#refusal(reasonOf(error)));
@@ -149,9 +162,6 @@ export class Listener {
       if (this.#admit(incoming, outgoing)) outgoing.writeHead(417).end();
     });
     server.on("connect", (_incoming, socket) => refuse(socket as Socket, this.#refusal("connect")));
-    const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-    const limit = { address: options.namedBy, "connections-max": limits.connectionsMax };
-    server.on("drop", () => warn("too many open connections; rejecting new connections", limit));
   }
 
   /**
@@ -190,8 +200,27 @@ export class Listener {
       this.#sockets.delete(socket);
       this.#undetected.delete(socket);
     });
-    this.#detect(socket);
+    this.#connections.add(socket, this.#isIdle);
+    this.#makeRoom(socket);
+    if (!socket.destroyed) this.#detect(socket);
   }
+
+  #makeRoom(newcomer: Socket): void {
+    const { limits, namedBy } = this.#options;
+    const evicted = this.#connections.makeRoom(newcomer, limits.connectionsMax);
+    if (evicted === undefined) return;
+    this.#warn("too many open connections; closing those of the client that has the most", {
+      address: namedBy,
+      "remote-addr": evicted.remoteAddress,
+      "connections-max": limits.connectionsMax,
+    });
+  }
+
+  /** HTTP/2 connections and WebSockets count as busy, because their streams are not visible here. */
+  readonly #isIdle = (raw: Socket): boolean => {
+    const http1 = this.#http1Sockets.get(raw);
+    return http1 === undefined ? this.#undetected.has(raw) : !hasUnanswered(http1);
+  };
 
   /** @param socket A new connection, or the decrypted side of a TLS connection. */
   #detect(socket: Socket): void {
@@ -237,6 +266,7 @@ export class Listener {
       socket.destroy();
       return;
     }
+    this.#http1Sockets.set(rawOf(socket), socket);
     holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(this.#latestRequests.get(socket)) });
     if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
     this.#parseHttp1(socket);
@@ -260,6 +290,8 @@ export class Listener {
 
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
+    const client = forwardedFor?.(incoming);
+    if (client !== undefined) this.#connections.assign(rawOf(incoming.socket), client);
     inLane(incoming, outgoing, forwardedFor, () => {
       try {
         if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
@@ -290,7 +322,6 @@ function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOpti
     keepAliveInitialDelay: PROBE_MS,
   });
   server.maxHeadersCount = limits.headerCountMax;
-  server.maxConnections = limits.connectionsMax;
   server.timeout = limits.stalledMs;
   return server;
 }

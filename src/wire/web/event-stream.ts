@@ -4,6 +4,7 @@
  * share its encoded bytes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { FairPool } from "#lib/limits/fair-pool.ts";
 
 export interface View {
   /** The HTML inside the page's `main` element. */
@@ -13,8 +14,9 @@ export interface View {
 }
 
 export interface EventStreamOptions {
-  /** The most open streams, in total and per topic. Beyond either limit, the oldest ends and its page reconnects. */
+  /** Beyond this total, the heaviest client's oldest stream ends, and its page reconnects. */
   readonly streamsMax: number;
+  /** Beyond this number, the topic's oldest stream ends. */
   readonly topicStreamsMax: number;
   /** How often views are rendered without a change. If the content is the same, a keep-alive is sent. */
   readonly refreshMs: number;
@@ -41,8 +43,7 @@ const HEADERS = {
 export class EventStreams {
   readonly #options: EventStreamOptions;
   readonly #topics = new Map<string, Map<string, SharedView>>();
-  /** Oldest first. */
-  readonly #open = new Set<Stream>();
+  readonly #open = new FairPool<Stream>();
   #viewBytes = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -59,12 +60,14 @@ export class EventStreams {
    * @param topic The key that is passed to `changed`.
    * @param variant Distinguishes pages that render the same topic differently.
    * @param opened Receives a function that ends the stream, and returns a cleanup function.
+   * @param from The client's address.
    */
   open(
     topic: string,
     variant: string,
     render: () => Promise<View>,
     opened: (end: () => void) => () => void,
+    from = "",
   ): Response {
     const views = this.#topics.get(topic) ?? new Map<string, SharedView>();
     this.#topics.set(topic, views);
@@ -88,7 +91,7 @@ export class EventStreams {
       this.#timer = setInterval(() => this.#refreshAll(), this.#options.refreshMs);
       this.#timer.unref();
     }
-    this.#open.add(stream);
+    this.#open.add(stream, from);
     view.streams.add(stream);
     const forget = opened(() => stream.end());
     this.#enforceLimits(views);
@@ -105,7 +108,7 @@ export class EventStreams {
     if (views.size > TOPIC_VIEWS_MAX) views.values().next().value?.end();
     const onTopic = [...views.values()].flatMap(({ streams }) => [...streams]);
     if (onTopic.length > this.#options.topicStreamsMax) onTopic[0]?.end();
-    if (this.#open.size > this.#options.streamsMax) this.#open.values().next().value?.end();
+    if (this.#open.size > this.#options.streamsMax) this.#open.heaviest.values().next().value?.end();
   }
 
   #countBytes(change: number): void {

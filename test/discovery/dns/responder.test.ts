@@ -229,7 +229,7 @@ describe("when the registry cannot be read", () => {
     expect(await from("192.0.2.1", "excess")).toMatch(/^NXDOMAIN/);
   });
 
-  test("queries beyond the limit on pending ones get SERVFAIL at once", async () => {
+  test("queries beyond the limit on pending ones get SERVFAIL at once, unless their network has few", async () => {
     const { discovery, responder } = setUp();
     let open = (): void => {};
     discovery.gate = new Promise((resolve) => {
@@ -241,7 +241,9 @@ describe("when the registry cannot be read", () => {
     const refused = responder.respond(query({ name: `one-more.${ZONE}`, type: "A" }), UDP);
     expect(isSync(refused)).toBe(true);
     expect(replyText(await refused)).toMatch(/^SERVFAIL/);
+    const newcomer = responder.respond(query({ name: `new.${ZONE}`, type: "A" }), "tcp", "192.0.2.1");
     open();
+    expect(replyText(await newcomer)).toMatch(/^NXDOMAIN/);
     await Promise.all(waiting);
     expect(replyText(await ask(responder, { name: `one-more.${ZONE}`, type: "A" }))).toMatch(/^NXDOMAIN/);
   });

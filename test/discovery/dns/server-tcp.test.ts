@@ -199,6 +199,21 @@ test("at the connection limit, the least recently used connection is closed for 
   expect(tcp.connections).toBe(2);
 });
 
+test("at the connection limit, the heaviest network loses a connection, not the quietest client", async () => {
+  const { tcp } = await serve(echo, { connectionsMax: 3 });
+  const { port } = tcp.server.address() as AddressInfo;
+  const openFrom = async (localAddress: string): Promise<TcpClient> => {
+    const client = new TcpClient(connect({ host: "127.0.0.1", port, localAddress }));
+    onTestFinished(() => client.close());
+    await client.ask(numbered(1));
+    return client;
+  };
+  const resolver = await openFrom("127.0.1.1");
+  for (let n = 1; n <= 4; n++) await openFrom(`127.0.2.${n}`);
+  expect(await resolver.ask(numbered(2))).toEqual(numbered(2));
+  expect(tcp.connections).toBe(3);
+});
+
 test("a streamed answer applies back-pressure, and stops when the client disconnects", async () => {
   let sent = 0;
   const returned = Promise.withResolvers<void>();

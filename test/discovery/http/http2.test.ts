@@ -372,6 +372,20 @@ describe("the HTTP/2 server", () => {
     expect(resetsIn(two)).toHaveLength(1);
   });
 
+  test("at the limit for all connections, a new network's request replaces one of the heaviest", async () => {
+    const served: string[] = [];
+    const { port } = await bare({
+      requestsMax: 2,
+      forwardedFor: ({ url }) => url?.slice(1),
+      onRequest: ({ url }) => served.push(url),
+    });
+    const proxy = await openWire(port);
+    const requests = [get(1, "/192.0.2.1"), get(3, "/192.0.2.1"), get(5, "/203.0.113.1")];
+    proxy.socket.write(Buffer.concat([openedWith, ...requests]));
+    await expect.poll(() => resetsIn(proxy), { interval: 2 }).toEqual([[1, CANCEL]]);
+    await expect.poll(() => served, { interval: 2 }).toContain("/203.0.113.1");
+  });
+
   test("keeps no state for a TLS client that did not negotiate HTTP/2", async () => {
     const begun: Socket[] = [];
     const slotsOf = (socket: Socket): undefined => void begun.push(socket);

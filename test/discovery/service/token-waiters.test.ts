@@ -20,6 +20,13 @@ test.for([
   expect([evicted, waiters.size]).toEqual([[0], limit]);
 });
 
+test("a network that fills the total evicts its own waiters, not an older one of a member", () => {
+  const { waiters, evicted } = open();
+  waiters.add({ token: "member" as Token, n: 0 }, "192.0.2.1");
+  for (let n = 1; n <= 100_000; n++) waiters.add({ token: String(n % 100) as Token, n }, "198.51.100.1");
+  expect(evicted).toEqual([1]);
+});
+
 test("deleting a waiter, even twice, keeps the others on its token", () => {
   const { waiters } = open();
   const token = "a" as Token;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectionLimit } from "#wire/server/connection-limit.ts";
+import { connectionLimit, divideConnectionLimit } from "#wire/server/connection-limit.ts";
 
 const limits = (soft: string): string =>
   `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 1048576              files\n`;
@@ -10,4 +10,9 @@ test("the connection limit is the open-file limit less a reserve, or 20,000 if t
   expect(connectionLimit(limits("unlimited"))).toBe(20_000);
   expect(connectionLimit("")).toBe(20_000);
   expect(connectionLimit()).toBeGreaterThan(0);
+});
+
+test("peers or DNS clients get a tenth of the limit and a part of the reserve, and API clients the rest", () => {
+  expect(divideConnectionLimit(1000)).toEqual({ main: 900, side: 150 });
+  expect(divideConnectionLimit(1)).toEqual({ main: 1, side: 50 });
 });

@@ -199,15 +199,57 @@ describe("a listener without TLS", () => {
     expect(await gone.promise).toBe(false);
   });
 
-  test("closes connections above the limit and logs a warning", async () => {
-    const lines: string[] = [];
-    const logger = createLogger("warn", (line) => lines.push(line));
-    const listener = await open({ limits: { ...LIMITS, connectionsMax: 1 }, logger });
-    const one = wire(listener);
-    one.socket.write(GET);
-    await one.until(/served/);
-    expect(await wire(listener).closed).toBe("");
-    expect(lines.join("")).toContain("too many open connections; rejecting new connections");
+  describe("when it is full", () => {
+    /** Requests for `/wait` get their headers, and stay open. */
+    async function openSmall(connectionsMax: number, options: Partial<ListenerOptions> = {}) {
+      const { port } = await open({
+        limits: { ...LIMITS, connectionsMax },
+        onRequest: ({ url }, outgoing) => (url === "/wait" ? outgoing.flushHeaders() : outgoing.end()),
+        ...options,
+      });
+      const dial = (localAddress: string): Wire => wireOf(connect({ port, host: "127.0.0.1", localAddress }));
+      const ask = async (localAddress: string, path: string, client = ""): Promise<Wire> => {
+        const opened = dial(localAddress);
+        opened.socket.write(`GET ${path} HTTP/1.1\r\nHost: q\r\nFrom: ${client}\r\n\r\n`);
+        await opened.until(/200 OK/);
+        return opened;
+      };
+      return { dial, ask };
+    }
+
+    test("a new network replaces a connection of the heaviest one, and an idle one first", async () => {
+      const { ask } = await openSmall(5);
+      const modest = await ask("127.0.1.1", "/");
+      const neighbour = await ask("127.0.2.1", "/");
+      const busy = await ask("127.0.2.2", "/wait");
+      const idle = await ask("127.0.2.2", "/");
+      await ask("127.0.2.2", "/wait");
+      await ask("127.0.3.1", "/wait");
+      await idle.closed;
+      expect(busy.socket.closed).toBe(false);
+      await ask("127.0.4.1", "/wait");
+      await busy.closed;
+      expect([modest.socket.closed, neighbour.socket.closed]).toEqual([false, false]);
+    });
+
+    test("the heaviest address keeps its busy connections and loses the new one, with a warning", async () => {
+      const lines: string[] = [];
+      const { ask, dial } = await openSmall(1, { logger: createLogger("warn", (line) => lines.push(line)) });
+      const busy = await ask("127.0.0.1", "/wait");
+      expect(await dial("127.0.0.1").closed).toBe("");
+      expect(busy.socket.closed).toBe(false);
+      expect(lines.join("")).toContain("too many open connections");
+    });
+
+    test("a proxy's connections count for the clients behind it", async () => {
+      const { ask } = await openSmall(3, { forwardedFor: ({ headers }) => headers.from });
+      const member = await ask("127.0.0.1", "/wait", "192.0.2.1");
+      const greedy = await ask("127.0.0.1", "/wait", "198.51.100.1");
+      await ask("127.0.0.1", "/wait", "198.51.100.1");
+      await ask("127.0.0.1", "/wait", "203.0.113.1");
+      await greedy.closed;
+      expect(member.socket.closed).toBe(false);
+    });
   });
 
   test("serves HTTP on a socket file", async () => {

@@ -127,6 +127,17 @@ test("the oldest event stream ends when a limit is reached, and all end when the
   expect([streams.size, ends.size]).toEqual([0, 0]);
 });
 
+test("beyond the total, the heaviest network loses a page", () => {
+  const streams = new EventStreams({ ...options, streamsMax: 2 });
+  const ended: string[] = [];
+  const open = (topic: string, from: string): Response =>
+    streams.open(topic, "", changeable(topic).look, () => () => ended.push(topic), from);
+  open("modest", "192.0.2.1");
+  open("first", "198.51.100.1");
+  open("second", "198.51.100.2");
+  expect(ended).toEqual(["first"]);
+});
+
 test("an event stream stays open when rendering fails, and resumes after the next change", async () => {
   const errors: unknown[] = [];
   const streams = new EventStreams({ ...options, onError: (error) => errors.push(error) });

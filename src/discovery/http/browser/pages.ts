@@ -23,7 +23,7 @@ import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
 import { ownerKeyPage } from "./owner-key-page.ts";
 import { statusPage } from "./status-page.ts";
 
-/** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
+/** The most live pages, in total and per cluster. Beyond either limit, a page has to reconnect. */
 const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
 /**
@@ -132,7 +132,7 @@ export class BrowserPages {
       const { main } = withHealth(this.#render(base, root, { key, found }), failure);
       return { content: String(await main), over: found.type !== "live" };
     };
-    return this.#streams.open(token ?? "", `${base} ${root}`, render, (end) => {
+    const opened = (end: () => void): (() => void) => {
       const forget = polls.add(address, end);
       // The client has reached its limit. The browser reconnects shortly after the stream ends.
       if (forget === undefined) queueMicrotask(end);
@@ -141,7 +141,8 @@ export class BrowserPages {
         forget?.();
         metrics.openPages.dec();
       };
-    });
+    };
+    return this.#streams.open(token ?? "", `${base} ${root}`, render, opened, address);
   }
 
   refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {

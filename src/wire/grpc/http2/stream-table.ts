@@ -42,9 +42,15 @@ export class StreamTable {
   get isFull(): boolean {
     return (
       this.#streams.size + this.#abandoned >= this.#streamsMax ||
-      this.#all.streams >= this.#all.streamsMax * (this.#streams.size < FAIR_STREAMS ? 1 : GREEDY_SHARE) ||
+      this.#isServerFull ||
       this.#slots?.fullLevel !== undefined
     );
+  }
+
+  /** A connection always gets one stream, so that others cannot lock it out. The limit on connections bounds these. */
+  get #isServerFull(): boolean {
+    const { size } = this.#streams;
+    return size > 0 && this.#all.streams >= this.#all.streamsMax * (size < FAIR_STREAMS ? 1 : GREEDY_SHARE);
   }
 
   get(id: number): Stream | undefined {

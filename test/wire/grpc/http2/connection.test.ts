@@ -290,6 +290,13 @@ test("a connection with many idle streams leaves streams for other connections",
   expect(kinds(other)).toContain("data 1");
 });
 
+test("a new connection gets a stream even if the others have used up the server's limit", async () => {
+  const pipe = new Pipe({ accept, open: { streams: 60, streamsMax: 60 } });
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  expect(kinds(pipe)).toContain("data 1");
+});
+
 test("a frame with hundreds of slow stream messages is spread over many turns of the event loop", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
