@@ -10,7 +10,7 @@ import { writePrivateFile } from "#wire/pki/key-files.ts";
 import type { Cluster } from "../rules/cluster.ts";
 import { RetryLaterError, refuse } from "../rules/refusal.ts";
 import type { Caller } from "../rules/requests.ts";
-import { digestOf, KeyFile, typedKey } from "./key-file.ts";
+import { digestOf, KeyFile, type Keys, typedKey } from "./key-file.ts";
 
 export interface AccessOptions {
   /** Without this file, anybody may create tokens. */
@@ -48,6 +48,8 @@ export class Access {
   readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
+  /** Clients send other programs' credentials to an open `/new` by mistake, which must not delay the admin API. */
+  readonly #strayKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
   readonly #seenSessions = new LRUCache<string, true>({
     maxSize: SEEN_SESSIONS_MAX,
     sizeCalculation: () => 1,
@@ -76,6 +78,11 @@ export class Access {
     return this.#authenticate(keyName, credentials, "creating a token needs a key", advice);
   }
 
+  /** Whether `creator` would recognise the key, and nobody could have guessed it. */
+  isStrongCreator(key: string | undefined): boolean {
+    return key !== undefined && (this.newKeys ?? this.adminKeys)?.strong.nameOf(key) !== undefined;
+  }
+
   /** @throws RefusedError key_required, admin_disabled, too_many_requests. */
   admin(credentials: Credentials): Caller {
     if (this.adminKeys === undefined)
@@ -96,10 +103,13 @@ export class Access {
    * @param verify Must be synchronous, or concurrent guesses would all pass the limit before the first is charged.
    * @throws RefusedError too_many_requests.
    */
-  checkSession(from: string, cookie: string, verify: () => boolean): boolean {
+  checkSession(from: string, cookie: string, verify: (keys: Keys) => boolean): boolean {
+    const keys = this.adminKeys;
+    if (keys === undefined) return false;
+    if (verify(keys.strong)) return true;
     const attempt = digestOf(`${from} ${cookie}`).toString("base64");
-    if (this.#seenSessions.get(attempt) === true) return verify();
-    const isValid = this.#limitGuess(from, () => verify() || undefined) === true;
+    if (this.#seenSessions.get(attempt) === true) return verify(keys);
+    const isValid = limitGuess(this.#wrongAdminKeys, from, () => verify(keys) || undefined) === true;
     this.#seenSessions.set(attempt, true);
     if (!isValid) this.#events.keyRefused({ from }, "the console's session is not signed with an admin key");
     return isValid;
@@ -146,11 +156,11 @@ export class Access {
       );
   }
 
-  /** Anybody may create a token here, so a wrong key is no error. It still counts as a guess, because a full registry reveals it. */
+  /** Anybody may create a token here, so a wrong key is no error. Guesses still have a limit, because a full registry reveals a right one. */
   #recognizeAdmin(credentials: Credentials): Caller {
     const { from } = credentials;
     try {
-      const keyName = this.#adminName(credentials);
+      const keyName = this.#adminName(credentials, this.#strayKeys);
       return keyName === undefined ? { from } : { from, keyName };
     } catch (error) {
       if (error instanceof RetryLaterError) return { from };
@@ -158,26 +168,11 @@ export class Access {
     }
   }
 
-  #adminName({ from, key }: Credentials): string | undefined {
-    if (key === undefined || this.adminKeys === undefined) return undefined;
-    return this.#limitGuess(from, () => this.adminKeys?.nameOf(key));
-  }
-
-  /**
-   * After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one.
-   * @param check Returns undefined for a wrong key.
-   */
-  #limitGuess<T>(from: string, check: () => T | undefined): T | undefined {
-    const seconds = this.#wrongAdminKeys.secondsUntil(from, performance.now());
-    if (seconds > 0) {
-      const level = this.#wrongAdminKeys.findEmptyLevel(from, performance.now());
-      throw new RetryLaterError("too_many_requests", `too many wrong keys from your ${level}`, seconds, {
-        advice: `try again in ${seconds} s`,
-      });
-    }
-    const result = check();
-    if (result === undefined) this.#wrongAdminKeys.spend(from, performance.now(), 1);
-    return result;
+  /** A strong key never waits, so strangers at the operator's address cannot lock the operator out. */
+  #adminName({ from, key }: Credentials, guesses = this.#wrongAdminKeys): string | undefined {
+    const keys = this.adminKeys;
+    if (key === undefined || keys === undefined) return undefined;
+    return keys.strong.nameOf(key) ?? limitGuess(guesses, from, () => keys.nameOf(key));
   }
 
   #authenticate(
@@ -193,6 +188,23 @@ export class Access {
       advice: `ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
     });
   }
+}
+
+/**
+ * After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one.
+ * @param check Returns undefined for a wrong key.
+ */
+function limitGuess<T>(guesses: ClientBuckets, from: string, check: () => T | undefined): T | undefined {
+  const seconds = guesses.secondsUntil(from, performance.now());
+  if (seconds > 0) {
+    const level = guesses.findEmptyLevel(from, performance.now());
+    throw new RetryLaterError("too_many_requests", `too many wrong keys from your ${level}`, seconds, {
+      advice: `try again in ${seconds} s`,
+    });
+  }
+  const result = check();
+  if (result === undefined) guesses.spend(from, performance.now(), 1);
+  return result;
 }
 
 /**

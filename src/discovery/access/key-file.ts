@@ -3,18 +3,36 @@ import { hash, timingSafeEqual } from "node:crypto";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { reloading } from "#wire/pki/reloading.ts";
+import { isGuessable } from "../rules/guessable-key.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
 
 /** Every request is compared with every key, so a longer file is rejected. */
 const KEYS_MAX = 1000;
+/** The length of 128 bits as hex digits. */
+const STRONG_LENGTH_MIN = 32;
 
 interface NamedKey {
   readonly name: string;
   readonly key: string;
   readonly digest: Buffer;
+  /** Whether the key is long and looks random, so that guesses need no limit. */
+  readonly isStrong: boolean;
 }
 
-export class KeyFile {
+/** All keys of a file, or a part of them. */
+export interface Keys {
+  /** Returns undefined for an unknown key. The time taken does not depend on how much of a key is right. */
+  nameOf(key: string | undefined): string | undefined;
+  /** Returns the `digestOf` of each key with this name. */
+  digestsOf(name: string): readonly Buffer[];
+}
+
+export class KeyFile implements Keys {
+  /** Only the keys that nobody can guess. */
+  readonly strong: Keys = {
+    nameOf: (key) => findName(this.#listStrong(), key),
+    digestsOf: (name) => listDigests(this.#listStrong(), name),
+  };
   readonly #read: () => readonly NamedKey[];
   /** The requests of one turn of the event loop share one check for changes. */
   #keys: readonly NamedKey[] | undefined;
@@ -24,16 +42,16 @@ export class KeyFile {
     this.#read = reloading([path], ([content]) => parseKeys(path, String(content)), logger, "key");
   }
 
-  /** Returns undefined for an unknown key. The time taken does not depend on how much of a key is right. */
   nameOf(key: string | undefined): string | undefined {
-    if (key === undefined) return undefined;
-    const given = digestOf(key);
-    return this.#current().filter(({ digest }) => timingSafeEqual(digest, given))[0]?.name;
+    return key === undefined ? undefined : findName(this.#current(), key);
   }
 
-  /** Returns the `digestOf` of each key with this name. */
   digestsOf(name: string): readonly Buffer[] {
-    return this.#current().flatMap((key) => (key.name === name ? [key.digest] : []));
+    return listDigests(this.#current(), name);
+  }
+
+  #listStrong(): readonly NamedKey[] {
+    return this.#current().filter(({ isStrong }) => isStrong);
   }
 
   #current(): readonly NamedKey[] {
@@ -45,6 +63,16 @@ export class KeyFile {
     }
     return this.#keys;
   }
+}
+
+function findName(keys: readonly NamedKey[], key: string | undefined): string | undefined {
+  if (key === undefined) return undefined;
+  const given = digestOf(key);
+  return keys.filter(({ digest }) => timingSafeEqual(digest, given))[0]?.name;
+}
+
+function listDigests(keys: readonly NamedKey[], name: string): readonly Buffer[] {
+  return keys.flatMap((key) => (key.name === name ? [key.digest] : []));
 }
 
 /** Whether the text has the syntax of a key: 16 to 256 visible ASCII characters that do not begin with `#`. */
@@ -82,7 +110,8 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
       throw invalid("an earlier line has the same key", { advice: "give each name its own" });
     if (keys.size === KEYS_MAX)
       throw invalid(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
-    keys.set(key, { name, key, digest: digestOf(key) });
+    const isStrong = key.length >= STRONG_LENGTH_MIN && !isGuessable(key);
+    keys.set(key, { name, key, digest: digestOf(key), isStrong });
   }
   return [...keys.values()];
 }

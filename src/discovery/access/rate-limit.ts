@@ -10,23 +10,29 @@ export class RateLimit {
   refused = 0;
   /** Gets the client's address for each of them. */
   onRejected: ((from: string) => void) | undefined;
-  readonly #buckets: ClientBuckets;
+  readonly #buckets: Record<"keyed" | "other", ClientBuckets>;
   readonly #monotonicNow: () => number;
 
   /** @param perSecond The rate for each address, and also its burst. 0 disables the limit. */
   constructor(perSecond: number, monotonicNow: () => number = () => performance.now()) {
-    this.#buckets = new ClientBuckets({ burst: perSecond, perSecond, clientsMax: CLIENTS_MAX });
+    const quota = { burst: perSecond, perSecond, clientsMax: CLIENTS_MAX };
+    this.#buckets = { keyed: new ClientBuckets(quota), other: new ClientBuckets(quota) };
     this.#monotonicNow = monotonicNow;
   }
 
-  /** Counts a request. @throws RetryLaterError too_many_requests. */
-  admit(from: string): void {
+  /**
+   * Counts a request.
+   * @param hasStrongKey Such requests are counted apart, so that strangers in the same network cannot use up their rate.
+   * @throws RetryLaterError too_many_requests.
+   */
+  admit(from: string, hasStrongKey = false): void {
+    const buckets = hasStrongKey ? this.#buckets.keyed : this.#buckets.other;
     const now = this.#monotonicNow();
-    const seconds = this.#buckets.take(from, now);
+    const seconds = buckets.take(from, now);
     if (seconds === 0) return;
     this.refused++;
     this.onRejected?.(from);
-    const level = this.#buckets.findEmptyLevel(from, now);
+    const level = buckets.findEmptyLevel(from, now);
     throw new RetryLaterError("too_many_requests", `too many new tokens from your ${level}`, seconds, {
       advice: `try again in ${seconds} s`,
     });

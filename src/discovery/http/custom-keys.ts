@@ -30,7 +30,7 @@ export async function putSize(
   prevExist: boolean | undefined,
   label: string | undefined,
 ): Promise<Response> {
-  const { access, discovery, rateLimit, clients } = services;
+  const { access, discovery, rateLimit } = services;
   if (key.kind === "minted") {
     throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
   }
@@ -38,8 +38,9 @@ export async function putSize(
     const given = value === null ? "is missing" : `is ${quote(value)}`;
     throw new V2Refusal("invalidField", `the size ${given}; expected value=N, the number of members`);
   }
-  rateLimit.admit(clients.addressOf(c));
-  const caller = access.creator(credentialsOf(services, c), SEND_KEY);
+  const credentials = credentialsOf(services, c);
+  rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
+  const caller = access.creator(credentials, SEND_KEY);
   if (prevExist !== undefined) {
     const exists = (await discovery.find(key.token)).type === "live";
     if (exists !== prevExist)

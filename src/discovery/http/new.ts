@@ -44,10 +44,10 @@ const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": 
 
 /** Also applies `--rate-limit` and `--new-key`. */
 export function createToken(services: HttpServices): HttpHandler {
-  const { access, clients, discovery, rateLimit, urls } = services;
+  const { access, discovery, rateLimit, urls } = services;
   return async (c) => {
-    const from = clients.addressOf(c);
-    rateLimit.admit(from);
+    const { from, key: accessKey } = credentialsOf(services, c);
+    rateLimit.admit(from, access.isStrongCreator(accessKey));
     const isAnonymous = access.newKeys === undefined && c.req.header("authorization") === undefined;
     const caller: Caller = isAnonymous ? { from } : await creatorOf(services, c);
     const baseUrl = urls.baseOf(c);

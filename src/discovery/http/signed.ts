@@ -78,7 +78,7 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   let caller: Caller | undefined;
   // Only a message that creates its token counts, so a neighbour at the same address cannot block a cluster's reports.
   const creator = (): Caller => {
-    if (caller === undefined) rateLimit.admit(from);
+    if (caller === undefined) rateLimit.admit(from, access.isStrongCreator(credentials.key));
     caller ??= access.creator(credentials, "pass it with --access-key-file");
     return caller;
   };

@@ -108,8 +108,8 @@ export class RegistryKv {
       );
     }
     const from = clients.addressOfCall(call);
-    rateLimit.admit(from);
     const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
+    rateLimit.admit(from, access.isStrongCreator(key));
     const caller = access.creator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
     // etcdctl could not show an owner key, so the token gets none.
     return discovery.createCustom(token, size, { caller });

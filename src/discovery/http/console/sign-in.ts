@@ -72,9 +72,10 @@ function requireSession({ access, clients, signInLink }: HttpServices, keys: Ses
   const findKeyName = (c: HttpContext, from: string): string | undefined => {
     const session = readSession(c);
     if (session === undefined) return undefined;
-    const verify = (): boolean => verifySession(session, keys);
+    const verify = (given: SessionKeys): boolean => verifySession(session, given);
     // A link's key is random, so it needs no limit.
-    const isValid = signInLink === undefined ? access.checkSession(from, session.cookie, verify) : verify();
+    const isValid =
+      signInLink === undefined ? access.checkSession(from, session.cookie, verify) : verify(keys);
     return isValid ? session.keyName : undefined;
   };
   return (c, next) => {
