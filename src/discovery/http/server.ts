@@ -135,6 +135,8 @@ export class HttpServer {
     this.#split = new Http2Splitter({
       grpc: (socket) => this.#grpc.serve(socket),
       http: (socket) => this.#http2.serve(socket),
+      // HSTS only protects a public service's visitors from strangers' cookies after their first visit.
+      clearsCookies: options.hsts !== undefined && options.tls !== undefined,
       headersMs: timeouts.headersMs,
     });
   }

@@ -21,6 +21,7 @@ import {
   FrameType,
   PREFACE,
 } from "../grpc/http2/http2.ts";
+import { clearCookies, hasTooManyCookies } from "./clear-cookies.ts";
 
 /** A client that sends more before its first request goes to the HTTP server, which enforces its own limits. */
 const SEEN_BYTES_MAX = 262_144;
@@ -37,6 +38,8 @@ export interface SplitOptions {
   readonly http: (socket: Socket) => void;
   /** A client that sends no request within this time is disconnected. */
   readonly headersMs: number;
+  /** Tells a browser to delete its cookies if its first request has too many. */
+  readonly clearsCookies?: boolean;
 }
 
 export class Http2Splitter {
@@ -63,8 +66,9 @@ export class Http2Splitter {
 }
 
 /** @returns a function that closes the connection while it is still unrouted. */
-function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided: () => void): () => void {
-  const first = new FirstRequest();
+function route(socket: Socket, options: SplitOptions, decided: () => void): () => void {
+  const { grpc, http, headersMs, clearsCookies = false } = options;
+  const first = new FirstRequest(clearsCookies);
   const meter = accountOf(socket)?.meter(() => socket.bytesRead);
   let isSettingsSent = false;
   const cleanUp = (): void => {
@@ -96,7 +100,8 @@ function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided:
     socket.pause();
     socket.unshift(first.unread());
     const isAcknowledged = !isSettingsSent || first.isAcknowledged;
-    (kind === "http" && isAcknowledged ? http : grpc)(socket);
+    if (kind === "cookies") clearCookies(socket, headersMs);
+    else (kind === "http" && isAcknowledged ? http : grpc)(socket);
   };
   let settingsTimer: NodeJS.Timeout | undefined;
   const timer = new IoTimeout(headersMs, disconnect);
@@ -105,8 +110,10 @@ function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided:
   return disconnect;
 }
 
+/** `cookies` is a request with too many of them. */
+type RequestKind = "grpc" | "http" | "cookies";
 /** `begun` means that the client may be waiting for our SETTINGS. */
-type Kind = "more" | "begun" | "grpc" | "http";
+type Kind = "more" | "begun" | RequestKind;
 
 /** Parses frames up to the headers of the first request. */
 class FirstRequest {
@@ -119,7 +126,12 @@ class FirstRequest {
   readonly #block = new HeaderBlock();
   /** The offset of the frame that acknowledges our SETTINGS. */
   #acknowledgedAt: number | undefined;
-  #kind: "grpc" | "http" | undefined;
+  #kind: RequestKind | undefined;
+  readonly #checksCookies: boolean;
+
+  constructor(checksCookies: boolean) {
+    this.#checksCookies = checksCookies;
+  }
 
   add(chunk: Buffer, isSettingsSent: boolean): Kind {
     const length = this.#seen.length + chunk.length;
@@ -170,9 +182,16 @@ class FirstRequest {
 
   #frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     let block: Uint8Array | undefined;
+    if (type === FrameType.headers && this.#block.isOpen)
+      throw new ConnectionError(ErrorCode.protocolError, "HEADERS inside a header block");
     if (type === FrameType.headers) block = this.#block.begin(flags, streamId, payload);
     else if (type === FrameType.continuation) block = this.#block.continue(flags, streamId, payload);
     else if (!BEFORE_REQUESTS.has(type)) this.#kind = "http";
+    const fragment = type === FrameType.headers ? (block ?? this.#block.firstFragment) : undefined;
+    if (this.#checksCookies && fragment !== undefined && hasTooManyCookies(fragment)) {
+      this.#kind = "cookies";
+      return;
+    }
     if (block === undefined) return;
     const head = new HeadCache(HEADER_LIST_BYTES_MAX).read(block);
     this.#kind = typeof head !== "string" && head.grpc !== undefined ? "grpc" : "http";

@@ -25,10 +25,11 @@ export class HpackDecoder {
 
   /**
    * Must be called for every block, in order, because each can change the table.
+   * @param onHeader Sees each header, even in a block that turns out to be too large or invalid.
    * @returns alternating names and values, or undefined if they exceed `listBytesMax`.
    * @throws ConnectionError, after which later blocks cannot be decoded.
    */
-  decode(block: Uint8Array): string[] | undefined {
+  decode(block: Uint8Array, onHeader?: (name: string, value: string) => void): string[] | undefined {
     this.#bytes = block;
     this.#at = 0;
     this.#end = block.length;
@@ -56,6 +57,7 @@ export class HpackDecoder {
         value = this.#string();
         if (isIndexed) this.#table.add(name, value);
       }
+      onHeader?.(name, value);
       listBytes += headerSize(name, value);
       if (listBytes <= this.#listBytesMax) headers.push(name, value);
       else headers.length = 0;
