@@ -1,5 +1,5 @@
 /** Keeps the service's certificate valid: stores it, renews it, and backs off after failures. */
-import { createPrivateKey, generateKeyPairSync } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -49,6 +49,8 @@ export class ManagedCertificate implements ServerTls {
   readonly #options: AcmeOptions;
   readonly #logger: Logger;
   readonly #files: Readonly<Record<"account" | "certificate" | "retry", string>>;
+  /** A hash of the external account binding, if there is one. */
+  readonly #bindingHash: string | undefined;
   readonly #stop = new AbortController();
   #issued: Issued | undefined;
   #retry: Retry;
@@ -63,9 +65,10 @@ export class ManagedCertificate implements ServerTls {
     this.#logger = logger;
     this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
     // A mistake here must not wait for the first order, which may be months away.
-    options.binding?.readHmacKey();
+    const { binding } = options;
+    this.#bindingHash = binding && hash("sha256", `${binding.kid} ${binding.readHmacKey()}`);
     prepareAccountKey(account, logger);
-    this.#retry = readRetry(this.#files.retry);
+    this.#retry = readRetry(this.#files.retry, this.#bindingHash);
     try {
       if (existsSync(certificate)) this.#issued = parse(certificate, readFileSync(certificate), options.host);
     } catch (error) {
@@ -187,7 +190,7 @@ export class ManagedCertificate implements ServerTls {
   }
 
   #store(retry: Retry): void {
-    writePrivateFile(this.#files.retry, JSON.stringify(retry));
+    writePrivateFile(this.#files.retry, JSON.stringify({ ...retry, bindingHash: this.#bindingHash }));
   }
 
   #logFailure(): void {
@@ -233,11 +236,16 @@ function parse(name: string, pem: Buffer, host: string): Issued {
   return { material, fromMs: leaf.validFromDate.getTime(), toMs: leaf.validToDate.getTime() };
 }
 
-/** A missing or damaged file allows an attempt at once, and so does a time from a clock that was far ahead. */
-function readRetry(file: string): Retry {
+/**
+ * A missing or damaged file allows an attempt at once, and so does a time from a clock that was far ahead. A changed
+ * binding does too, because the operator has then followed the advice in the stored error.
+ */
+function readRetry(file: string, bindingHash: string | undefined): Retry {
   try {
-    const { failures, notBeforeMs, error } = JSON.parse(readFileSync(file, "utf8")) as Retry;
-    if (Number.isInteger(failures) && notBeforeMs > 0 && notBeforeMs <= Date.now() + RETRY_AFTER_MS_MAX)
+    const stored = JSON.parse(readFileSync(file, "utf8")) as Retry & { readonly bindingHash?: string };
+    const { failures, notBeforeMs, error } = stored;
+    const isPlausible = notBeforeMs > 0 && notBeforeMs <= Date.now() + RETRY_AFTER_MS_MAX;
+    if (Number.isInteger(failures) && isPlausible && stored.bindingHash === bindingHash)
       return { failures, notBeforeMs, error };
   } catch {
     // The next attempt replaces the file.

@@ -138,7 +138,7 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
     if (status >= 400 && binding === undefined && body.includes(BINDING_REQUIRED))
       throw failure(
         "the CA requires external account binding",
-        `get a key ID and an HMAC key from the CA, and set --acme-eab-kid and ${HMAC_KEY_SOURCES}`,
+        `get a key ID and an HMAC key from the CA, then restart with the ID in --acme-eab-kid and the key in ${HMAC_KEY_SOURCES}`,
       );
     return { status, statusText: "", headers: { ...headers }, data: body, config };
   };

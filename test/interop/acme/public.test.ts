@@ -190,11 +190,19 @@ test.concurrent.for([
     { QUORATE_ACME_EAB_KID: "customer", QUORATE_ACME_EAB_HMAC_KEY: `A${HMAC_KEY.slice(1)}` },
     /rejected the account with the key ID "customer": .*check --acme-eab-kid/,
   ],
-] as const)("a %s external account binding says what to set", async ([, variables, advice], context) => {
-  const [lab] = openLab(context, pebble);
-  const site = await prepare(lab);
-  await site.startPebble(WITH_BINDING);
-  const failed = await site.serve({ SSL_CERT_FILE: site.caFile, ...variables }).says(FAILED);
-  expect(entryOf(failed)["error"]).toMatch(advice);
-  expect(failed.input).not.toContain(HMAC_KEY.slice(1));
-});
+] as const)(
+  "a %s external account binding says what to set, and a restart with it succeeds at once",
+  async ([, variables, advice], context) => {
+    const [lab] = openLab(context, pebble);
+    const site = await prepare(lab);
+    await site.startPebble(WITH_BINDING);
+    const service = site.serve({ SSL_CERT_FILE: site.caFile, ...variables });
+    const failed = await service.says(FAILED);
+    expect(entryOf(failed)["error"]).toMatch(advice);
+    expect(failed.input).not.toContain(HMAC_KEY.slice(1));
+    await service.stop();
+    const binding = { QUORATE_ACME_EAB_KID: "customer", QUORATE_ACME_EAB_HMAC_KEY: HMAC_KEY };
+    const obtained = await site.serve({ SSL_CERT_FILE: site.caFile, ...binding }).says(OBTAINED);
+    expect(obtained.input).not.toMatch(FAILED);
+  },
+);
