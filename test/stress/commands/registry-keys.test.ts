@@ -72,6 +72,14 @@ test("registry copy restores the keys, and ignores other paths in a backup", asy
   expect(existsSync(join(data, "evil.pem"))).toBe(false);
 });
 
+test("registry copy says how to decrypt an encrypted backup", async () => {
+  const folder = temporaryFolder();
+  const encrypted = join(folder, "discovery-1.backup");
+  writePrivateFile(encrypted, "ciphertext");
+  const { stderr } = await quorate(["registry", "copy", `--from=${encrypted}`, `--to=${folder}/data`]);
+  expect(stderr).toContain(`quorate registry backup --from ${folder} --secret-file`);
+});
+
 test("a backup without keys restores, and the service warns of its new admin key", async () => {
   const { backup } = await backUp();
   new Database(backup).exec("DROP TABLE service_files").close();
@@ -87,6 +95,8 @@ test("a registry in etcd is backed up and restored with the keys of its front en
   const { backup, keys } = await backUp("--store=etcd", `--store-endpoints=${member.clientUrl}`);
   const copy = ["registry", "copy", `--from=${backup}`, `--to=${member.clientUrl}`, "--to-prefix=/restored/"];
   expect((await quorate(copy)).stderr).toContain("set --keys-to");
+  // A copy that fails to write the keys must leave the prefix free for the next attempt.
+  expect((await quorate([...copy, `--keys-to=${backup}/not-a-folder`])).stderr).toContain("not-a-folder");
   const data = temporaryFolder();
   await quorate([...copy, `--keys-to=${data}`]);
   expect(readKeys(data)).toEqual(keys);

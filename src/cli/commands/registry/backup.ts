@@ -53,7 +53,7 @@ Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
        quorate registry backup --from DIR|S3URL [FILE]
 
 It backs up the registry of the service that the package runs on this machine.
-For another registry, use --data-dir or the service's --store flags. The service can keep running.
+For another service, give its --data-dir, and its --store flags if it has any. The service can keep running.
 The new backup replaces FILE. Keep it secret: it holds every token, and the admin key, ACME account key and
 certificate that --public keeps in the data directory.
 With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
@@ -68,7 +68,7 @@ export const backup = defineCommand({
   help: HELP,
   examples: [
     "# Back up the service that the .deb installed, as root\nquorate registry backup registry.db",
-    "# Back up a registry that is kept in etcd\nquorate registry backup --store etcd --store-endpoints http://10.0.1.11:2379 registry.db",
+    "# Back up a registry that is kept in etcd, with the keys of one front end\nquorate registry backup --store etcd --store-endpoints http://10.0.1.11:2379 --data-dir quorate-data registry.db",
   ],
   argumentsMax: 1,
   async run(values, [file], { given }) {

@@ -1,6 +1,6 @@
 /** `quorate registry copy`: moves the discovery service's registry between stores, and restores backups. */
 import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import {
@@ -69,12 +69,17 @@ export const copy = defineCommand({
       throw new RefusedError("registry_missing", `there is no registry in ${from}`, {
         advice: "set --from to a data directory, a backup or a URL",
       });
+    if ("file" in source && source.file.endsWith(".backup"))
+      throw new UsageError(`${from} is an encrypted backup`, {
+        advice: `decrypt it with \`quorate registry backup --from ${dirname(from)} --secret-file FILE registry.db\`, and copy registry.db`,
+      });
     if ("file" in target && keysTo !== "") throw new UsageError("--keys-to needs an etcd cluster in --to");
     const files = "file" in source ? readPackedFiles(source.file) : [];
     if (!("file" in target) && files.length > 0 && keysTo === "")
       throw new UsageError(`${from} also holds the service's keys, which are not kept in etcd`, {
         advice: "set --keys-to to the service's data directory",
       });
+    const changes: string[] = [];
     const line = new ProgressLine(process.stderr, () => performance.now());
     const { summary } = await copyBetween(
       source,
@@ -82,10 +87,14 @@ export const copy = defineCommand({
       {
         isLive: live,
         onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
+        // A published copy cannot be repeated, so the keys come first. An SQLite registry carries them inside.
+        beforePublish: () => {
+          if (keysTo !== "") changes.push(...restoreServiceFiles(files, keysTo));
+        },
       },
       files,
     ).finally(() => line.end());
-    const changes = "file" in target ? unpackServiceFiles(target.file) : restoreServiceFiles(files, keysTo);
+    if ("file" in target) changes.push(...unpackServiceFiles(target.file));
     process.stdout.write(`Registry copied and verified: ${summary}\n`);
     for (const change of changes) printNote(change);
     // An idle front end leaves no trace in etcd.

@@ -22,7 +22,7 @@ export type RegistryAddress =
 export async function copyBetween(
   from: RegistryAddress,
   to: RegistryAddress,
-  options: Pick<CopyOptions, "isLive" | "onProgress">,
+  options: Pick<CopyOptions, "isLive" | "onProgress" | "beforePublish">,
   files: readonly ServiceFile[] = [],
 ): Promise<Inventory> {
   const keyspaces: Keyspace[] = [];

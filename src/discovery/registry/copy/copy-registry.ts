@@ -48,6 +48,8 @@ export interface CopyOptions {
   readonly isLive: boolean;
   /** Called after each token. Both numbers count tokens, including tombstones. */
   readonly onProgress?: (step: "copying" | "verifying", done: number, count: number) => void;
+  /** Called once the copy is verified. If it throws, the target stays unusable, and the copy can be repeated. */
+  readonly beforePublish?: () => void;
 }
 
 /** @throws RefusedError or EnvironmentError */
@@ -66,7 +68,7 @@ export async function copyRegistry(options: CopyOptions): Promise<Inventory> {
 async function transfer(
   source: CopySource,
   target: CopyTarget,
-  { isLive, onProgress }: CopyOptions,
+  { isLive, onProgress, beforePublish }: CopyOptions,
 ): Promise<Inventory> {
   const jump = isLive ? INDEX_JUMP : 0;
   const [sent, stored] = [new Inventory(), new Inventory()];
@@ -86,6 +88,7 @@ async function transfer(
       { advice: "copy again with the version of quorate that wrote the source" },
     );
   if (!isLive) await refuseChanging(source);
+  beforePublish?.();
   await target.publish({ serial: source.serial + jump, indexFloor: source.indexFloor + jump });
   return stored;
 }
