@@ -70,6 +70,9 @@ start_other_etcds() {
   done
 }
 
+# Prints the checksums of the service's admin key, ACME account key and certificate.
+list_keys() { sha256sum /var/lib/quorate/discovery/{admin.key,acme/*/account.key,acme/*/*.pem}; }
+
 stop_etcds() { kill $(jobs -p); }
 
 # statuses URL…: prints the HTTP status of each.

@@ -144,7 +144,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const port = await freePort();
     const service = await Quorate.start(lab, {
       dns: `127.0.0.1:${await freePort()}`,
-      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN],
+      flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN, "--dns-caa=none"],
     });
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
     await service.newToken(`size=3&domain=${DOMAIN}&srv-name=Blue&${members}`);
@@ -178,6 +178,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       );
     expect(await ask(lab, digBinary, at, "A", `infra1.${DOMAIN}`)).toEqual(["10.0.1.11"]);
     expect(await ask(lab, digBinary, at, "SRV", srv)).toEqual([]);
+    expect(await ask(lab, digBinary, at, "CAA", TOKENS)).toEqual(['0 issue ";"']);
 
     const beforeFirst = secondary.program.mark();
     await register(service, discovery, 0);
