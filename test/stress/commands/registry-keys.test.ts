@@ -22,7 +22,7 @@ const readKeys = (data: string) =>
     mode: statSync(join(data, path)).mode & 0o777,
   }));
 
-/** Starts and stops a public service. @returns its log. */
+/** Starts a public service, creates a token, and stops the service. @returns its log. */
 async function serveOnce(data: string, ...more: string[]): Promise<string> {
   const flags = [
     "--public=discovery.example.com",
@@ -36,6 +36,7 @@ async function serveOnce(data: string, ...more: string[]): Promise<string> {
     options,
     createLogger("info", (line) => lines.push(line)),
   );
+  expect((await fetch(`${service.httpAddresses[0]}/new`)).status).toBe(200);
   await service.close();
   return lines.join("");
 }
