@@ -46,7 +46,7 @@ async function prepare(context: TestContext) {
     page,
     strangerUrl,
     consoleUrl: `${service.url.replace("127.0.0.1", HOST)}/admin`,
-    async receiveCookies(count: number, bytes: number): Promise<void> {
+    receiveCookies: async (count: number, bytes: number): Promise<void> => {
       await page.goto(strangerUrl);
       // HPACK cannot compress this character.
       await page.evaluate(
