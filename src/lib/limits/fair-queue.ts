@@ -6,8 +6,6 @@ import { Heap } from "../heap.ts";
 
 /** An idle user saves up at most this much time, which puts its next request ahead of all busy users. */
 const CREDIT_MS = 20;
-/** A new user starts with less credit, so that reconnecting does not overtake a user that has used little. */
-const NEWCOMER_CREDIT_MS = 10;
 
 export class FairUser {
   heapIndex = -1;
@@ -26,7 +24,8 @@ export class FairQueue<T extends FairUser> {
 
   /** With `trustsNewcomers`, a new user counts as one that has been idle. Set it if users cannot change their identity. */
   constructor({ trustsNewcomers = false } = {}) {
-    this.#newcomerCreditMs = trustsNewcomers ? CREDIT_MS : NEWCOMER_CREDIT_MS;
+    // With half of the credit, reconnecting does not overtake a user that has used little.
+    this.#newcomerCreditMs = trustsNewcomers ? CREDIT_MS : CREDIT_MS / 2;
   }
 
   /** The waiting user that has used the least. */

@@ -8,6 +8,7 @@ import { type Client, identifyClient } from "./client.ts";
 import { FairUser } from "./fair-queue.ts";
 import { Overhead } from "./overhead.ts";
 import { RightOfWay } from "./right-of-way.ts";
+import { SteadyClock } from "./steady-clock.ts";
 import { type AddressState, TurnOrder } from "./turn-order.ts";
 
 /** The time for all lanes in one turn of the event loop. */
@@ -30,12 +31,11 @@ type Address = AddressState<Lane>;
  */
 class Scheduler {
   readonly stats = { waiting: 0, refused: 0, usedMs: 0 };
-  readonly #order = new TurnOrder<Lane>(() => this.#now());
+  readonly #clock = new SteadyClock();
+  readonly #order = new TurnOrder<Lane>(() => this.#clock.now());
   readonly #rightOfWay = new RightOfWay();
   readonly #overhead = new Overhead<Address>();
   #overheadChargedAt = 0;
-  #lastReading = 0;
-  #elapsedMs = 0;
   /** The lane that pays for the time since `#startedAt`. */
   #running: Lane | undefined;
   #startedAt = 0;
@@ -52,7 +52,7 @@ class Scheduler {
   }
 
   takeTurn(lane: Lane): boolean {
-    const now = this.#now();
+    const now = this.#clock.now();
     if (this.#running === lane) return this.hasTime(now);
     // After a gap, the event loop has had time for other things.
     const isIdle = this.#running === undefined && this.#turn === "none";
@@ -63,7 +63,7 @@ class Scheduler {
   }
 
   /** Whether some of this turn's budget is left. */
-  hasTime(now = this.#now()): boolean {
+  hasTime(now = this.#clock.now()): boolean {
     const runningMs = this.#running === undefined ? 0 : now - this.#startedAt;
     return this.#turnUsedMs + runningMs < this.#turnMs;
   }
@@ -78,7 +78,7 @@ class Scheduler {
   }
 
   charge(lane: Lane, ms: number): void {
-    this.#book(lane, this.#now(), ms);
+    this.#book(lane, this.#clock.now(), ms);
     this.#overhead.deduct(ms);
     if (this.#running === lane) this.#turnUsedMs += ms;
   }
@@ -101,7 +101,7 @@ class Scheduler {
     this.#hasAccepted = false;
     this.#turnUsedMs = 0;
     this.#turn = "serving";
-    this.#serveNext(this.#now());
+    this.#serveNext(this.#clock.now());
   }
 
   /** Starts the next piece of work, or ends the turn. */
@@ -130,7 +130,7 @@ class Scheduler {
 
   #endRest(until: number): void {
     // A timer may fire early.
-    this.#elapsedMs = Math.max(this.#now(), until);
+    this.#clock.advanceTo(until);
     this.#scheduleTurn();
   }
 
@@ -145,9 +145,7 @@ class Scheduler {
   }
 
   #start(lane: Lane, now: number): void {
-    // A handler's promises schedule stream events, such as the end of a body, and those resolve further promises.
-    // Waiting twice lets the lane pay for both, which the next lane would otherwise do.
-    if (this.#running === undefined) afterPromises(() => afterPromises(() => this.#finish()));
+    if (this.#running === undefined) afterContinuations(() => this.#finish());
     else this.#stop(this.#running, now);
     this.#running = lane;
     this.#startedAt = now;
@@ -158,7 +156,7 @@ class Scheduler {
   }
 
   #finish(): void {
-    const now = this.#now();
+    const now = this.#clock.now();
     if (this.#running !== undefined) this.#stop(this.#running, now);
     if (this.#turn === "serving") this.#serveNext(now);
   }
@@ -195,19 +193,18 @@ class Scheduler {
       this.stats.usedMs += ms;
     }
   }
-
-  /** Never runs backwards, because the scheduler outlives any fake clock of code that shares the thread. */
-  #now(): number {
-    const reading = performance.now();
-    this.#elapsedMs += Math.abs(reading - this.#lastReading);
-    this.#lastReading = reading;
-    return this.#elapsedMs;
-  }
 }
 
-/** Calls `then` when no promise continuation is left to run. Node runs a tick that a promise queues only after all of them. */
-function afterPromises(then: Work): void {
-  void Promise.resolve().then(() => process.nextTick(then));
+/**
+ * Calls `then` when the current work has nothing left to do without new I/O. Node has no event for that, but it empties
+ * the queue of promises and the queue of ticks in turns, so a tick that a promise queues runs after all promises.
+ *
+ * @param rounds A handler needs two: one for its own promises, and one for those that a stream's event resolves, such as
+ * the end of the body. With one round, the next lane would pay for all that the handler does with its body.
+ */
+function afterContinuations(then: Work, rounds = 2): void {
+  const next = rounds === 1 ? then : () => afterContinuations(then, rounds - 1);
+  void Promise.resolve().then(() => process.nextTick(next));
 }
 
 /** A thread has one event loop, and therefore one scheduler. */
