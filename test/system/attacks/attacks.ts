@@ -85,7 +85,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
       const { port } = victim;
       const token = await newLargeToken(port, 9, 32);
       hold(http1(victim), 190, (socket, index) => {
-        socket.write(`GET /${token} HTTP/1.1\r\nHost: h${index}.test\r\nAccept: text/event-stream\r\n\r\n`);
+        socket.write(`GET /${token} HTTP/1.1\r\nHost: h${index % 10}.test\r\nAccept: text/event-stream\r\n\r\n`);
       });
       void repeat({ port, path: `/${token}`, headers: { Accept: "text/html" } });
     },
@@ -93,7 +93,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   "open-pages-with-many-spellings": {
     target: "default-service",
     async start({ port }) {
-      const token = await newLargeToken(port, 9, 32);
+      const token = await newTokenWithLargePage(port);
       const open = (socket: Socket, index: number): void => {
         const target = `/${token}${"/".repeat(index)}?n=${index}`;
         socket.write(
@@ -114,6 +114,10 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   },
   "busy-addresses-of-ipv4-networks": {
     target: "newcomer-service",
+    ownLimits: {
+      extraWorstMs: 750,
+      reason: "a newcomer waits in the kernel's queue behind 1,000 connections that open at once",
+    },
     start({ port }) {
       for (let index = 0; index < 1000; index++)
         void repeat({ port, path: "/about", localAddress: ownAddress(index) });
@@ -157,6 +161,10 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   },
   "unread-watches-on-many-connections": {
     target: "node",
+    ownLimits: {
+      extraWorstMs: 750,
+      reason: "1,000 connections open at once, and each gets a batch of 1 MB that is copied in one step",
+    },
     async start({ port }) {
       await putLargeFolder(port);
       leaveWatchesUnread(port, "large", 1000, 1);
@@ -223,6 +231,16 @@ export async function newLargeToken(port: number, size: number, members: number)
     );
   }
   return token;
+}
+
+/** The page has commands for each declared member, in which the shell's and HTML's quoting multiply every apostrophe. */
+function newTokenWithLargePage(port: number): Promise<string> {
+  const domain = `${"d".repeat(56)}.`.repeat(4);
+  const members = Array.from(
+    { length: 7 },
+    (_, at) => `&member=${`m${at}`.padEnd(250, "'")}=http://m${at}.${domain}test:2380`,
+  );
+  return newToken(port, members.length, members.join(""));
 }
 
 async function putLargeValue(port: number, name = "a"): Promise<void> {

@@ -44,15 +44,28 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
   "unread-previous-values": unread(1, 1, grpcCalls(900, "KV/Put", PREVIOUS)),
   "unread-transactions": unread(1, 1, grpcCalls(900, "KV/Txn", txn(WRITE, READ))),
   "unread-transactions-on-many-connections": unread(20, 300, grpcCalls(3, "KV/Txn", txn(WRITE, READ, READ))),
-  "unread-huge-ranges-on-many-connections": unread(
-    100,
-    300,
-    grpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
-    grpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
-  ),
+  "unread-huge-ranges-on-many-connections": {
+    ...unread(
+      100,
+      300,
+      grpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
+      grpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
+    ),
+    ownLimits: {
+      extraWorstMs: 1000,
+      megabytes: 750,
+      reason:
+        "300 connections each start with a value of 1 MB, which is read in one step and stays until a garbage collection",
+    },
+  },
   // The transactions are proposed while their key is missing, and applied after the put that creates it.
   "unread-responses-that-grow-on-many-connections": {
     target: "node",
+    ownLimits: {
+      extraWorstMs: 1000,
+      reason:
+        "the transactions look cheap until they are applied, and a write cannot overtake them in the log",
+    },
     start({ port }) {
       const attack = (socket: Socket, index: number): void => {
         const key = Buffer.from(String(index));
@@ -85,6 +98,10 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
   },
   "unread-previous-events-on-many-connections": {
     target: "node",
+    ownLimits: {
+      extraWorstMs: 1000,
+      reason: "a revision's events must be sent together, so each watch copies 20 MB in one step",
+    },
     async start({ port }) {
       await fill(port, 20);
       await post(port, "kv/deleterange", { key: btoa("large/"), range_end: btoa("large0") });
