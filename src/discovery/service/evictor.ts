@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { addPurgeCounts, type PurgeCount, type PurgeResult } from "#wire/discovery/admin-api.ts";
@@ -91,6 +92,8 @@ export class Evictor {
     const isChosen = (state: Cluster | Tombstone): boolean => judgePurge(state, query, now()) === "deleted";
     let next = cursor;
     for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
+      // Outside a lane, several purges would each read a page in every turn of the event loop.
+      await ownLane.nextTurn();
       const page = await registry.scan(next);
       for (const state of page.states) if (judgePurge(state, query, now()) === "kept") count(state, true);
       const chosen = page.states.filter(isChosen);
@@ -100,7 +103,6 @@ export class Evictor {
       }
       next = page.next;
       if (next === undefined) break;
-      await nextTurn();
     }
     if (caller !== undefined) await collectExpired();
     return { networks: [...counts.values()], next };
