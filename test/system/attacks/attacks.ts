@@ -85,7 +85,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
       const { port } = victim;
       const token = await newLargeToken(port, 9, 32);
       hold(http1(victim), 190, (socket, index) => {
-        socket.write(`GET /${token} HTTP/1.1\r\nHost: h${index % 10}.test\r\nAccept: text/event-stream\r\n\r\n`);
+        socket.write(`GET /${token} HTTP/1.1\r\nHost: h${index}.test\r\nAccept: text/event-stream\r\n\r\n`);
       });
       void repeat({ port, path: `/${token}`, headers: { Accept: "text/html" } });
     },
