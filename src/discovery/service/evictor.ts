@@ -145,7 +145,7 @@ export class Evictor {
     const plan = new EvictionPlan();
     for await (const { states } of this.#readPages())
       for (const state of states) plan.count(toCandidate(state, keepsHistory, now()));
-    if (!plan.decide(storage.shortage, storage.ordinaryBytes)) return;
+    if (!(await ownLane.inSlices(plan.decide(storage.shortage, storage.ordinaryBytes)))) return;
     const isUnchanged = (stored: Cluster, seen: Cluster): boolean => {
       const standing = judgeStanding(stored, now());
       return standing !== "protected" && standing === judgeStanding(seen, now());

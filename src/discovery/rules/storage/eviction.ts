@@ -17,6 +17,9 @@ const JUST_FOUNDED_MS = MINUTE_MS;
 /** The tombstone of an evicted token only explains the error, so it need not last. */
 export const EVICTED_KEPT_MS = 60 * MINUTE_MS;
 
+/** One step of a decision handles this many addresses. */
+const STEP_ADDRESSES = 1000;
+
 /** An address loses its tokens in this order. */
 const EVICTION_ORDER = ["tombstone", "unused", "used", "justFounded"] as const;
 type Evictable = (typeof EVICTION_ORDER)[number];
@@ -94,29 +97,35 @@ export class EvictionPlan {
 
   /**
    * Spreads the shortage over the heaviest networks, and each network's part over its heaviest addresses.
+   * It yields between small steps, because a registry can have hundreds of thousands of addresses.
    * @returns false if nothing can be evicted.
    */
-  decide(shortage: number, ordinaryBytes: number): boolean {
-    const networks = Array.from(this.#held, ([name, byAddress]) => {
-      // Each address keeps an equal part of the ordinary amount, so a quiet one does not pay for its neighbour.
-      const addresses = Array.from(byAddress, ([address, held]) => {
+  *decide(shortage: number, ordinaryBytes: number): Generator<void, boolean> {
+    const networks: (Holder & { readonly name: string; readonly addresses: readonly AddressHolder[] })[] = [];
+    let seen = 0;
+    for (const [name, byAddress] of this.#held) {
+      const addresses: AddressHolder[] = [];
+      for (const [address, held] of byAddress) {
         const bytes = sum(Object.values(held));
+        // Each address keeps an equal part of the ordinary amount, so a quiet one does not pay for its neighbour.
         const spare = Math.max(0, bytes - Math.max(held.protected, ordinaryBytes / byAddress.size));
-        return { address, held, bytes, spare };
-      });
+        addresses.push({ address, held, bytes, spare });
+        if (++seen % STEP_ADDRESSES === 0) yield;
+      }
       const bytes = sum(addresses.map((it) => it.bytes));
-      const spare = Math.max(0, Math.min(sum(addresses.map((it) => it.spare)), bytes - ordinaryBytes));
-      return { name, addresses, bytes, spare };
-    });
-    for (const [network, networkQuota] of cutHeaviest(networks, shortage)) {
+      const spare = Math.min(sum(addresses.map((it) => it.spare)), bytes - ordinaryBytes);
+      if (spare > 0) networks.push({ name, addresses, bytes, spare });
+    }
+    for (const [network, networkQuota] of yield* cutHeaviest(networks, shortage)) {
       this.#quotas.set(network.name, networkQuota);
-      for (const [{ address, held }, addressQuota] of cutHeaviest(network.addresses, networkQuota)) {
+      for (const [{ address, held }, addressQuota] of yield* cutHeaviest(network.addresses, networkQuota)) {
         let left = addressQuota;
         for (const standing of EVICTION_ORDER) {
           const quota = Math.min(left, held[standing]);
           if (quota > 0) this.#quotas.set(`${address} ${standing}`, quota);
           left -= quota;
         }
+        if (++seen % STEP_ADDRESSES === 0) yield;
       }
     }
     return this.#quotas.size > 0;
@@ -137,8 +146,16 @@ interface Holder {
   readonly spare: number;
 }
 
+interface AddressHolder extends Holder {
+  readonly address: string;
+  readonly held: BytesByStanding;
+}
+
 /** Cuts all holders down to the highest common level that frees `wanted` bytes. @returns those that lose some, and how many. */
-function cutHeaviest<T extends Holder>(holders: readonly T[], wanted: number): (readonly [T, number])[] {
+function* cutHeaviest<T extends Holder>(
+  holders: readonly T[],
+  wanted: number,
+): Generator<void, (readonly [T, number])[]> {
   const getLoss = ({ bytes, spare }: Holder, level: number): number =>
     Math.max(0, Math.min(spare, bytes - level));
   const able = holders.filter(({ spare }) => spare > 0);
@@ -148,6 +165,7 @@ function cutHeaviest<T extends Holder>(holders: readonly T[], wanted: number): (
     const level = Math.ceil((low + high) / 2);
     if (able.reduce((freed, holder) => freed + getLoss(holder, level), 0) >= wanted) low = level;
     else high = level - 1;
+    if (able.length >= STEP_ADDRESSES) yield;
   }
   return able.map((holder) => [holder, getLoss(holder, low)] as const).filter(([, loss]) => loss > 0);
 }

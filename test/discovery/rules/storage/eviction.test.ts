@@ -20,6 +20,7 @@ import {
 } from "#discovery/rules/storage/storage-shares.ts";
 import { eachCharge } from "#discovery/rules/storage/stored-size.ts";
 import { identifyClient } from "#lib/limits/client.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { NOW, newCluster, registered, request, rules, sealed } from "#test/discovery/support/make.ts";
 
 const MINUTE_MS = 60_000;
@@ -62,7 +63,7 @@ function evict(shortage: number, ordinary: number, ...groups: [string, Standing,
     Array.from({ length }, (): Candidate => ({ ...identifyClient(ip), standing, bytes: 1 })),
   );
   for (const candidate of lists.flat()) plan.count(candidate);
-  plan.decide(shortage, ordinary);
+  runToEnd(plan.decide(shortage, ordinary));
   return lists.map((list) => list.filter((candidate) => plan.take(candidate)).length);
 }
 
