@@ -48,7 +48,7 @@ function normal(text: string): string {
   return text
     .replaceAll(QUORATE, "bin/quorate")
     .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
-    .replaceAll(/infra\d (?=leads|killed|registered)/g, "NAME ")
+    .replaceAll(/(?<=Leader: )infra\d |infra\d (?=killed|registered)/g, "NAME ")
     .replaceAll(/[0-9a-f]{32}\b/g, "HEX")
     .replaceAll(/\b\d+\.\d s\b/g, "TIME")
     .replaceAll(/(?<= )\d+(?= )/g, "N")
@@ -59,8 +59,8 @@ function normal(text: string): string {
 /** Drops the notes about a process that missed a probe, which takes only a stall of one second. */
 function withoutStalls(lines: readonly string[]): readonly string[] {
   if (!lines.some((line) => line.endsWith(" is not responding"))) return lines;
-  const firstLeader = lines.findIndex((line) => line.includes(" leads in term "));
-  const note = / is not responding$| resumed$|^no leader: | leads in term /;
+  const firstLeader = lines.findIndex((line) => line.startsWith("Leader: "));
+  const note = / is not responding$| resumed$|^No leader: |^Leader: /;
   return lines.filter((line, at) => at === firstLeader || !note.test(line));
 }
 
@@ -85,7 +85,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   const before = up.mark();
   for (const { command, expected } of typed) expect(normal(await shell.run(command))).toBe(normal(expected));
   const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
-  const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} exited`));
+  const [, next] = await up.says(/Leader: (infra\d)/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);
 
   expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} started`);

@@ -36,13 +36,13 @@ function electionOf(
   const [old, leader] = [leaderAmong(before), leaderAmong(now)];
   if (leader !== undefined) {
     const isNew = leader.name !== old?.name || leader.term !== old.term;
-    return isNew ? [`${leader.name} leads in term ${leader.term}`] : [];
+    return isNew ? [`Leader: ${leader.name} (term ${leader.term})`] : [];
   }
   const quorum = Math.floor(founders.size / 2) + 1;
   const alive = (statuses: readonly ProcessStatus[]): number =>
     statuses.filter(({ name, state }) => founders.has(name) && state.type === "member").length;
   if (old === undefined) return [];
   return alive(now) >= quorum
-    ? ["no leader: an election is in progress"]
-    : [`no leader: ${alive(now)} of ${plural(founders.size, "member")} responding, quorum is ${quorum}`];
+    ? ["No leader: an election is in progress"]
+    : [`No leader: ${alive(now)} of ${plural(founders.size, "member")} responding, quorum is ${quorum}`];
 }

@@ -2,14 +2,12 @@
 import { html } from "hono/html";
 import type { Markup } from "./page.ts";
 
-/** `good` means healthy. `done` marks a step that has succeeded, and says nothing about health. */
-export type Tone = "good" | "done" | "pending" | "warning" | "bad" | "neutral";
+export type Tone = "good" | "pending" | "warning" | "bad" | "neutral";
 
 /** SVG paths on a grid of 24 by 24. */
 const ICONS: Readonly<Record<Tone | "leader", string>> = {
   leader: "M7 16V9l2.5 3L12 7.5l2.5 4.5L17 9v7z",
   good: "m7 12.5 3.5 3.5 6.5-7.5",
-  done: "m7 12.5 3.5 3.5 6.5-7.5",
   pending: "M12 6v6.5l4 2.5",
   warning: "M12 6.5v6.5m0 4.4v.1",
   bad: "m8 8 8 8m0-8-8 8",

@@ -19,23 +19,23 @@ const healthy = statuses(member("1", "1", 2), member("2", "1", 2), member("3", "
 test("up reports an election from the loss of the leader to the next leader", () => {
   const without = statuses(killed, member("2", "0", 2), member("3", "0", 2));
   const next = statuses(killed, member("2", "2", 3), member("3", "2", 3));
-  expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
+  expect(describeChanges([], healthy, FOUNDERS)).toEqual(["Leader: a (term 2)"]);
   expect(describeChanges(healthy, healthy, FOUNDERS)).toEqual([]);
   expect(describeChanges(healthy, without, FOUNDERS)).toEqual([
     "a exited: killed by SIGKILL",
-    "no leader: an election is in progress",
+    "No leader: an election is in progress",
   ]);
-  expect(describeChanges(without, next, FOUNDERS)).toEqual(["b leads in term 3"]);
+  expect(describeChanges(without, next, FOUNDERS)).toEqual(["Leader: b (term 3)"]);
 });
 
 test("up reports the leader with the higher term when two members claim to lead", () => {
   const split = statuses(member("1", "1", 2), member("2", "2", 3), member("3", "2", 3));
-  expect(describeChanges(healthy, split, FOUNDERS)).toEqual(["b leads in term 3"]);
+  expect(describeChanges(healthy, split, FOUNDERS)).toEqual(["Leader: b (term 3)"]);
 });
 
 test("up reports how many members a quorum needs when it is lost", () => {
   expect(describeChanges(healthy, statuses(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
-    "no leader: 1 of 3 members responding, quorum is 2",
+    "No leader: 1 of 3 members responding, quorum is 2",
   );
 });
 

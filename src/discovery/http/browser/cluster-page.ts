@@ -159,9 +159,9 @@ function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: s
   const { size } = cluster;
   const all = plural(size, "member");
   if (registered === size)
-    return ["done", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
+    return ["good", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
   if (isSealed(cluster))
-    return ["done", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
+    return ["good", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
   if (hasFoundingEnded(cluster, view.now))
     return [
       "bad",
@@ -190,7 +190,7 @@ function membersOf({ cluster, now }: ClusterView): Markup {
   )}</ol>${more(cluster.size - shown.length - empty)}`;
 }
 
-function rowOf(member: Member, now: number, state = badge("done", "Registered")): Markup {
+function rowOf(member: Member, now: number, state = badge("good", "Registered")): Markup {
   const identity = html`<b>${member.name}</b><span class="url">${urlsOf(member)}</span>`;
   return hasRegistered(member)
     ? html`<li class="here">${identity}<span class="when">${agoText(member.registeredAt, now)}</span>${state}</li>`

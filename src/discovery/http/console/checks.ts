@@ -14,7 +14,7 @@ import type { CheckedZones } from "./zone-checks.ts";
 export interface Check {
   /** The part's name, and the page with its details. */
   readonly link: Link;
-  readonly tone: Exclude<Tone, "done">;
+  readonly tone: Tone;
   readonly summary: Markup | string;
   /** Each says what is wrong, and what to do. */
   readonly problems?: readonly string[];

@@ -102,7 +102,7 @@ export function statusBadge(cluster: Cluster, now: number): Markup {
   if (hasFoundingEnded(cluster, now)) return badge("warning", "Never formed");
   if (cluster.signed !== undefined) return badge("pending", "Waiting for founders");
   if (kind === "incomplete") return badge("warning", "Incomplete");
-  return isSealed(cluster) ? badge("done", "Complete") : badge("pending", "Waiting");
+  return isSealed(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
 }
 
 function tableOf(view: ListView): Markup {

@@ -67,7 +67,7 @@ export function judgeHealth(input: HealthInput): ReportSection {
       answered.length === 0
         ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
         : `${answering(answered.length, Math.max(members.length, answered.length), members.length === 0 ? "endpoint" : "member")}, ` +
-          `${leaderId === undefined ? "no leader" : `${leader} leads`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
+          `${leaderId === undefined ? "no leader" : `leader: ${leader}`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [
       ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
       ...neverStarted

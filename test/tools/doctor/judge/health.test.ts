@@ -62,7 +62,7 @@ test("the leader is reported even without a member list", () => {
     const status = newStatusResponse({ ...one.status, leader });
     return judgeHealth({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false }).seen;
   };
-  expect(seen(0xabcn)).toContain("abc leads");
+  expect(seen(0xabcn)).toContain("leader: abc");
   expect(seen(0n)).toContain("no leader");
 });
 
