@@ -42,7 +42,7 @@ test("every page of the console is small, and axe-core finds nothing on it", asy
   expect(findings).toEqual([]);
 });
 
-test("an operator signs in, searches, extends, deletes and signs out without JavaScript", async (context) => {
+test("an operator signs in, searches, extends, deletes, purges and signs out without JavaScript", async (context) => {
   const states: string[] = [];
   await tourConsole({
     open: (url) => visit(context, url, { javaScriptEnabled: false }),

@@ -5,13 +5,16 @@ import type { Service } from "./service.ts";
 import { KEY, withService } from "./service-tour.ts";
 import type { Visitor } from "./tour.ts";
 
+const STRANGERS = "203.0.113.0/24";
+
 export async function tourConsole(visitor: Visitor): Promise<void> {
   await withService([], async ({ url, dataDir }) => {
     await visitor.open(`${url}/admin`);
     await visitor.take("console-disabled");
     const keys = join(dataDir, "keys");
     writeFileSync(keys, `ops ${KEY}`);
-    await withService([`--admin-key=${keys}`, "--dns-allow-domain=example.com"], (it) => tour(visitor, it));
+    const flags = [`--admin-key=${keys}`, "--dns-allow-domain=example.com", "--trust-proxy=127.0.0.1"];
+    await withService(flags, (it) => tour(visitor, it));
   });
 }
 
@@ -30,6 +33,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await page.getByLabel("Admin key").fill(KEY);
   await press("Sign in", "There are no tokens", "empty");
   await press("Overview", "Tokens created", "overview-empty");
+  await press("Networks", "No network uses any storage", "networks-empty");
   await press("Tokens", "There are no tokens");
 
   const payments = await createTokens(service);
@@ -50,6 +54,12 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Delete token", "Token deleted");
   await press("Needs attention", "Needs attention", "attention");
   await press("Overview", "Tokens created", "overview");
+  await press("Networks", "Delete tokens in bulk", "networks");
+  await press("Preview…", "no filter is set", "purge-no-filter");
+  await press("Networks", "Delete tokens in bulk");
+  await press(STRANGERS, "will be kept", "purge-protected");
+  await press("Preview with protected tokens…", "Protected tokens are included", "purge");
+  await press("Delete tokens", "Tokens deleted", "purged");
   await page.goto(deleted);
   await press("Show all tokens", "Next page");
   await page.goto(deleted);
@@ -65,6 +75,8 @@ async function createTokens(service: Service): Promise<string> {
     for (const [at, name] of names.entries()) await service.register(url, name, at).catch(() => undefined);
     return url;
   };
+  for (const address of ["203.0.113.7", "203.0.113.8", "2001:db8:1234:5678::1"])
+    await fetch(`${service.url}/new`, { headers: { "X-Forwarded-For": address } });
   const payments = await create("size=3&label=payments", ["infra1", "infra2", "infra1"]);
   await create(`size=1&label=${"long-label-".repeat(5)}`, ["a", "b"]);
   await create("size=5&label=search", ["infra1", "infra2"]);
