@@ -19,9 +19,11 @@ export const SCAN_LIMITS = {
 const REST_FACTOR = 4;
 
 export interface Attention {
-  /** Faults come first, then clusters that wait for members. Within each group, the newest is first. */
+  /** The operator's own clusters come first. Within each part, faults precede missing members, and newer precede older. */
   readonly tokens: readonly Token[];
   readonly count: number;
+  /** The part of `count` that belongs to the operator. */
+  readonly ownCount: number;
   /** Whether a scan is still under way, so that some clusters may be missing. */
   readonly isReading: boolean;
   /** The start of the scan, in milliseconds since 1970. */
@@ -29,7 +31,18 @@ export interface Attention {
 }
 
 interface Found extends Pick<Cluster, "token" | "createdAt"> {
+  readonly isOwn: boolean;
   readonly rank: number;
+}
+
+interface ScanOptions {
+  /** On a public service, only a cluster that was created with a key counts as the operator's own. */
+  readonly isPublic: boolean;
+  readonly limits?: typeof SCAN_LIMITS;
+}
+
+function compareUrgency(a: Found, b: Found): number {
+  return Number(b.isOwn) - Number(a.isOwn) || a.rank - b.rank || b.createdAt - a.createdAt;
 }
 
 /** Returns 0 for a fault, 1 for a cluster that lacks members, and undefined if it needs no attention. */
@@ -40,16 +53,18 @@ export function rankAttention(cluster: Cluster, now: number): number | undefined
 export class AttentionScan {
   readonly #discovery: Pick<Discovery, "all" | "systemNow">;
   readonly #logger: Logger;
+  readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
   #last: Attention | undefined;
   /** Settles when the scan ends, or finds that the registry is large. */
   #awaited: Promise<Attention> | undefined;
   #nextAt = 0;
 
-  constructor(discovery: Pick<Discovery, "all" | "systemNow">, logger: Logger, limits = SCAN_LIMITS) {
+  constructor(discovery: Pick<Discovery, "all" | "systemNow">, logger: Logger, options: ScanOptions) {
     this.#discovery = discovery;
     this.#logger = logger;
-    this.#limits = limits;
+    this.#isPublic = options.isPublic;
+    this.#limits = options.limits ?? SCAN_LIMITS;
   }
 
   /** @throws EnvironmentError if the registry cannot be read. */
@@ -86,20 +101,24 @@ export class AttentionScan {
     const readAt = this.#discovery.systemNow();
     let found: Found[] = [];
     let count = 0;
+    let ownCount = 0;
     let rows = 0;
     const selectUrgent = (): Found[] =>
-      found.toSorted((a, b) => a.rank - b.rank || b.createdAt - a.createdAt).slice(0, listedMax);
+      found.toSorted(compareUrgency).slice(0, listedMax);
     const summarize = (): Attention => ({
       tokens: selectUrgent().map(({ token }) => token),
       count,
+      ownCount,
       isReading: false,
       readAt,
     });
     for await (const cluster of this.#discovery.all()) {
       const rank = rankAttention(cluster, readAt);
       if (rank !== undefined) {
+        const isOwn = !this.#isPublic || cluster.createdBy !== undefined;
         count++;
-        found.push({ token: cluster.token, createdAt: cluster.createdAt, rank });
+        if (isOwn) ownCount++;
+        found.push({ token: cluster.token, createdAt: cluster.createdAt, isOwn, rank });
         if (found.length === 2 * listedMax) found = selectUrgent();
       }
       if (rows > awaitedRowsMax) continue;

@@ -9,6 +9,7 @@ import type { Link, Markup } from "#wire/web/page.ts";
 import type { Tone } from "#wire/web/status.ts";
 import { countText } from "../browser/activity-view.ts";
 import { agoText, dateText } from "../browser/time-text.ts";
+import type { Attention } from "./attention-scan.ts";
 import type { CheckedZones } from "./zone-checks.ts";
 
 export interface Check {
@@ -121,13 +122,15 @@ export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Chec
   return { link, tone: problems.length > 0 ? "warning" : "good", summary, problems };
 }
 
-/** @param isComplete Whether the whole registry has been read. */
-export function checkClusters(count: number, isComplete: boolean): Check {
+/** Strangers' clusters are only mentioned, because a public service always has broken ones that its operator cannot repair. */
+export function checkClusters({ count, ownCount, isReading }: Attention): Check {
   const link: Link = ["Clusters", "admin/list?filter=attention"];
-  if (count > 0) {
-    const summary = count === 1 ? "1 cluster needs" : `${countText(count)} clusters need`;
-    return { link, tone: "warning", summary: `${summary} attention` };
+  const strangers = count - ownCount;
+  const note = strangers === 0 ? "" : `, not counting ${countText(strangers)} created without a key`;
+  if (ownCount > 0) {
+    const subject = ownCount === 1 ? "1 cluster needs" : `${countText(ownCount)} clusters need`;
+    return { link, tone: "warning", summary: `${subject} attention${note}` };
   }
-  if (!isComplete) return { link, tone: "pending", summary: "Reading the registry" };
-  return { link, tone: "good", summary: "No cluster needs attention" };
+  if (isReading) return { link, tone: "pending", summary: "Reading the registry" };
+  return { link, tone: "good", summary: `No cluster needs attention${note}` };
 }

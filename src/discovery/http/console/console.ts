@@ -43,12 +43,12 @@ const OVERVIEW_TOKENS = 5;
 
 /** Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
-  const { access, discovery, logger, urls } = services;
+  const { access, discovery, logger, options, urls } = services;
   const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
   const keys = access.adminKeys ?? services.signInLink;
   if (keys === undefined) return app.all("*", (c) => page(c, disabledPage(root(c)), { status: 403 }));
 
-  const scan = new AttentionScan(discovery, logger);
+  const scan = new AttentionScan(discovery, logger, { isPublic: options.publicHost !== undefined });
   // The key can leave its file during a request.
   const getLinks = (c: HttpContext): TokenLinks =>
     new TokenLinks(keys.digestsOf(c.get("caller").keyName ?? "")[0] ?? randomBytes(32));
@@ -76,14 +76,10 @@ export function createConsole(services: HttpServices): App {
   app.get("/admin", async (c) => {
     const query = { filter: "attention", search: "", after: "" } as const;
     const scanned = await scan.read();
-    const view = await listView(services, c, getLinks(c), scanned, query, OVERVIEW_TOKENS);
-    const attention = {
-      count: scanned.count,
-      isComplete: !scanned.isReading,
-      section: attentionSection(view),
-    };
+    const own = { ...scanned, tokens: scanned.tokens.slice(0, scanned.ownCount), count: scanned.ownCount };
+    const view = await listView(services, c, getLinks(c), own, query, OVERVIEW_TOKENS);
     const period = queryOf(c).get("period") === "month" ? "month" : "day";
-    return page(c, await overview.render(root(c), period, attention));
+    return page(c, await overview.render(root(c), period, scanned, attentionSection(view)));
   });
   app.get("/admin/sign-in", (c) => seeOther(`${root(c)}admin`));
   app.get("/admin/list", async (c) =>

@@ -9,6 +9,7 @@ import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, sentence, verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "../browser/activity-view.ts";
 import type { HttpServices } from "../services.ts";
+import type { Attention } from "./attention-scan.ts";
 import {
   type Check,
   checkBackup,
@@ -23,13 +24,6 @@ import { type CheckedZones, ZoneChecks } from "./zone-checks.ts";
 
 const TONE_NAMES = { good: "OK", pending: "Checking", warning: "Warning", bad: "Problem", neutral: "Note" };
 
-/** The clusters that need attention. */
-export interface AttentionView {
-  readonly count: number;
-  readonly isComplete: boolean;
-  readonly section: Markup | "";
-}
-
 export class OverviewPage {
   readonly #services: HttpServices;
   readonly #zones: ZoneChecks | undefined;
@@ -40,8 +34,12 @@ export class OverviewPage {
     this.#zones = diagnoseZone && new ZoneChecks(servedZones(options), diagnoseZone, logger);
   }
 
-  /** Its links select the period with `?period=`. @throws EnvironmentError if the registry cannot be read. */
-  async render(root: string, period: Period, attention: AttentionView): Promise<PageContent> {
+  /**
+   * Its links select the period with `?period=`.
+   * @param clusters The list of the operator's clusters that need attention.
+   * @throws EnvironmentError if the registry cannot be read.
+   */
+  async render(root: string, period: Period, attention: Attention, clusters: Markup | ""): Promise<PageContent> {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
     const view = await ActivityView.open(discovery, period);
     const now = discovery.systemNow();
@@ -52,7 +50,7 @@ export class OverviewPage {
       checkBackup(view.lastBackupAt, signInLink === undefined, now),
       checkStorage(storage),
       checkFrontEnds(frontEnds?.listPeers()),
-      checkClusters(attention.count, attention.isComplete),
+      checkClusters(attention),
     ];
     const tabs = Object.entries(PERIOD_NAMES).map(
       ([it, name]) =>
@@ -70,7 +68,7 @@ export class OverviewPage {
       title: "Overview",
       main: html`${renderVerdict(checks)}
 <ul class="members checks" aria-label="Checks">${checks.map((check) => renderCheck(check, root))}</ul>
-${attention.section}
+${clusters}
 <h2>Activity</h2>
 <nav class="views" aria-label="Period">${tabs}</nav>
 ${view.charts(series)}

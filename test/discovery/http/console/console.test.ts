@@ -312,7 +312,7 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
     await gate.promise;
   });
   const limits = { awaitedRowsMax: 1, listedMax: 1 };
-  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, limits);
+  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, { isPublic: false, limits });
   expect(await scan.read()).toMatchObject({ isReading: true });
   await scan.read();
   expect(all).toHaveBeenCalledTimes(1);
@@ -337,8 +337,8 @@ test("stopping the service during the scan of a large registry logs no failure",
   };
   const logger = createLogger("debug", (line) => logged.push(line));
   await new AttentionScan({ all, systemNow: discovery.systemNow }, logger, {
-    awaitedRowsMax: 0,
-    listedMax: 1,
+    isPublic: false,
+    limits: { awaitedRowsMax: 0, listedMax: 1 },
   }).read();
   await ended.promise;
   await nextTurn();

@@ -42,6 +42,22 @@ test.for(["day", "month"] as const)("the overview of a %s shows all six figures 
   expect(page).toContain("All systems operational");
 });
 
+test("on a public service, only clusters that were created with a key change the verdict, and they are listed first", async () => {
+  const options = readOptions("--public=discovery.example.com", "--listen-http=http://127.0.0.1:0");
+  const { read, discovery, newToken, put } = await open({ options: { ...options, listenDns: [] } });
+  const caller = { from: "127.0.0.1", keyName: "ops" };
+  const { token } = await discovery.create({ size: 2, label: "ours", baseUrl: "", caller });
+  const foreign = await newToken("?size=1&label=theirs");
+  await put(`${foreign}/a1`, "infra1=http://10.0.1.11:2380");
+  await put(`${foreign}/a2`, "infra2=http://10.0.1.12:2380");
+  expect(await read()).toMatch(/All systems operational.*not counting 1 created without a key/s);
+
+  await put(`/${token}/a1`, "infra1=http://10.0.1.11:2380");
+  expect(await read()).toMatch(/See below: Clusters.*1 cluster needs attention, not counting 1.*>ours</s);
+  expect(await read()).not.toContain("theirs");
+  expect(await read("/list?filter=attention")).toMatch(/>ours<.*>theirs</s);
+});
+
 test("the overview does not wait for name servers, and asks them at most once a minute", async () => {
   const answer = Promise.withResolvers<ZoneReport>();
   const diagnoseZone = vi.fn<() => Promise<ZoneReport>>(() => answer.promise);
