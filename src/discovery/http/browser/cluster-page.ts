@@ -73,8 +73,8 @@ export function clusterPage(view: ClusterView): PageContent {
   const progress = isSealed(cluster) ? cluster.size : registered;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
-${addressSection(view)}
 <div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(view)}</div>
+${addressSection(view)}
 ${section("members", "Members", membersOf(view))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "Registered after the cluster was full", lateOf(view))}
@@ -99,8 +99,8 @@ function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const detail = html`${voters} of ${plural(size, "member")} ${isFollowed(cluster) ? "joined" : "registered"}. ${ageText(cluster, health, view.now)}`;
   const main = html`${verdict(tone, title, labelled(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
-${addressSection(view)}
 <div id="notices">${problemsBanner(health, view.root)}${refusalsOf(view, true)}${warningsBanner(view)}</div>
+${addressSection(view)}
 ${section("members", "Members", currentMembersOf(view, health))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "", undefined)}

@@ -38,7 +38,7 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
   if (methods.length === 0) return undefined;
   const advice = renderAdvice(cluster);
   // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
-  return html`${advice}${tabs("method", "Method", methods)}${renderPlainNotice(cluster, root)}`;
+  return html`${renderPlainNotice(cluster, root)}${advice}${tabs("method", "Method", methods)}`;
 }
 
 function renderPlainNotice(cluster: Cluster, root: string): Markup {

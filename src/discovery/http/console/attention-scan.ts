@@ -103,8 +103,7 @@ export class AttentionScan {
     let count = 0;
     let ownCount = 0;
     let rows = 0;
-    const selectUrgent = (): Found[] =>
-      found.toSorted(compareUrgency).slice(0, listedMax);
+    const selectUrgent = (): Found[] => found.toSorted(compareUrgency).slice(0, listedMax);
     const summarize = (): Attention => ({
       tokens: selectUrgent().map(({ token }) => token),
       count,

@@ -35,7 +35,11 @@ export function checkCertificate(
   const link: Link = ["Certificate", "docs/discovery/production#if-it-fails"];
   const failures = renewal?.error ? [`the last order failed: ${renewal.error}`] : [];
   if (certificate === undefined && renewal === undefined)
-    return { link, tone: "neutral", summary: "None, because the service has no https address" };
+    return {
+      link,
+      tone: "neutral",
+      summary: "Not checked, because the service itself only listens for plain HTTP",
+    };
   if (certificate === undefined)
     return {
       link,

@@ -39,7 +39,12 @@ export class OverviewPage {
    * @param clusters The list of the operator's clusters that need attention.
    * @throws EnvironmentError if the registry cannot be read.
    */
-  async render(root: string, period: Period, attention: Attention, clusters: Markup | ""): Promise<PageContent> {
+  async render(
+    root: string,
+    period: Period,
+    attention: Attention,
+    clusters: Markup | "",
+  ): Promise<PageContent> {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
     const view = await ActivityView.open(discovery, period);
     const now = discovery.systemNow();

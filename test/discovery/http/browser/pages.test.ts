@@ -217,7 +217,7 @@ test("a refusal and the troubleshooting advice are shown until the member has re
   const path = await harness.newToken("?size=2");
   for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
   expect(await pageOf(harness, path)).toMatch(
-    /Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*1 registration refused.*<b>a2<.*Troubleshoot.*curl [^<]*\?status/s,
+    /1 registration refused.*<b>a2<.*Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*Troubleshoot.*curl [^<]*\?status/s,
   );
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
@@ -246,7 +246,7 @@ test("a complete token's page gives the next steps, and does not claim that the 
   const page = await pageOf(harness, path);
   expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;10.0.0.1:2379,[fd00::2]:2379&#39;");
   expect(page).toMatch(/does not know whether the members are running.*endpoint health.*becomes a proxy/s);
-  expect(page).not.toMatch(/class="[^"]*good/);
+  expect(page).not.toMatch(/healthy/i);
 });
 
 test("the page warns of loopback peer URLs, unless the service itself is reached on loopback", async () => {

@@ -312,7 +312,10 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
     await gate.promise;
   });
   const limits = { awaitedRowsMax: 1, listedMax: 1 };
-  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, { isPublic: false, limits });
+  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, {
+    isPublic: false,
+    limits,
+  });
   expect(await scan.read()).toMatchObject({ isReading: true });
   await scan.read();
   expect(all).toHaveBeenCalledTimes(1);
