@@ -4,6 +4,7 @@ import { NETWORK_FILTERS, optional, PURGE_FILTERS } from "#discovery/rules/admin
 import type { Caller } from "#discovery/rules/requests.ts";
 import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";
+import { hasCode, messageOf } from "#lib/errors.ts";
 import { integer } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import {
@@ -15,14 +16,23 @@ import {
   sumPurgeCounts,
 } from "#wire/discovery/admin-api.ts";
 import { seeOther } from "#wire/web/forms.ts";
-import { type Markup, type PageContent, rootOf } from "#wire/web/page.ts";
-import { banner } from "#wire/web/status.ts";
+import { type Markup, type Page, type PageContent, rootOf } from "#wire/web/page.ts";
+import { banner, sentence } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
+import { shortDurationText } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
 import { formOf, queryOf } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
 
 const ROWS_MAX = 50;
+const INPUTS = [
+  { name: "network", label: "Networks", hint: "Such as 203.0.113.0/24, 198.51.100.0/24" },
+  { name: "label", label: "Label", hint: "The whole label" },
+  { name: "larger-than", label: "Networks larger than", hint: "Storage in KiB, such as 1024" },
+  { name: "min-rejections", label: "Networks with rejections", hint: "At least this many, such as 100" },
+  { name: "older-than", label: "Older than", hint: "Such as 2d" },
+  { name: "newer-than", label: "Newer than", hint: "Such as 90m" },
+] as const;
 const FIELDS = {
   ...PURGE_FILTERS,
   ...NETWORK_FILTERS,
@@ -32,7 +42,7 @@ const FIELDS = {
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
 export function serveNetworks(
   services: HttpServices,
-  respond: (c: HttpContext, content: PageContent) => Promise<Response>,
+  respond: (c: HttpContext, content: PageContent, more?: Partial<Page>) => Promise<Response>,
 ): HttpHandler {
   return async (c) => {
     const path = `${rootOf(c.req.url)}admin/networks`;
@@ -41,10 +51,19 @@ export function serveNetworks(
       return seeOther(`${path}?deleted`);
     }
     const given = queryOf(c);
+    const list = (notice: Markup | ""): PageContent =>
+      renderList(services.discovery.describeStorage(ROWS_MAX), path, given, notice);
     if (!given.has("preview"))
-      return respond(c, renderList(services.discovery.describeStorage(ROWS_MAX), path, given.has("deleted")));
-    const query = readQuery(services, given);
-    return respond(c, renderPreview(query, await purge(services, query), path));
+      return respond(c, list(given.has("deleted") ? banner("good", "Tokens deleted", html``) : ""));
+    try {
+      const query = readQuery(services, given);
+      return await respond(c, renderPreview(query, await purge(services, query), path));
+    } catch (error) {
+      if (!hasCode(error, "bad_parameter")) throw error;
+      return respond(c, list(banner("bad", "Check the filters", sentence(messageOf(error)))), {
+        status: 400,
+      });
+    }
   };
 }
 
@@ -85,7 +104,8 @@ async function purge({ discovery }: HttpServices, query: PurgeQuery, caller?: Ca
   return [...counts.values()].toSorted((a, b) => b.bytes - a.bytes);
 }
 
-function renderList(use: StorageUse, path: string, hasDeleted: boolean): PageContent {
+/** @param given The values with which the form is filled. */
+function renderList(use: StorageUse, path: string, given: URLSearchParams, notice: Markup | ""): PageContent {
   const title = "Networks";
   const rows = use.networks.map(({ network, bytes, rejections }) => [
     network.includes("/")
@@ -94,38 +114,48 @@ function renderList(use: StorageUse, path: string, hasDeleted: boolean): PageCon
     binarySize(bytes),
     rejections,
   ]);
-  const main = html`<h1>${title}</h1>${hasDeleted ? banner("good", "Tokens deleted", html``) : ""}
-<p>${binarySize(use.free_bytes)} of ${binarySize(use.limit_bytes)} are free. Rejections count what this front end has rejected since it started, because of the storage limit, the rate limit or the client limit.</p>
-${rows.length === 0 ? html`<p class="empty">No network uses any storage.</p>` : renderTable(["Network", "Storage", "Rejections"], rows)}
-<section><h2>Delete tokens in bulk</h2><form action="${path}" class="card fields"><input type="hidden" name="preview" value="true">
-<label>Networks<span>Such as 203.0.113.0/24, with commas between them</span><input name="network" autocomplete="off" spellcheck="false"></label>
-<label>Networks larger than<span>In KiB</span><input name="larger-than" type="number" min="0"></label>
-<label>Networks with rejections<span>At least this many, such as 100</span><input name="min-rejections" type="number" min="1"></label>
-<label>Label<input name="label" autocomplete="off" spellcheck="false"></label>
-<label>Older than<span>Such as 2d</span><input name="older-than" autocomplete="off"></label>
-<label>Newer than<span>Such as 90m</span><input name="newer-than" autocomplete="off"></label>
-<button>Preview…</button></form></section>`;
+  const table = html`${renderTable(["Network", "Storage", "Rejections"], rows)}
+<p class="more">Choose a network to preview the deletion of its tokens. Rejections count what this front end has rejected since it started, because of the storage limit, the rate limit or the client limit.</p>`;
+  const inputs = INPUTS.map(
+    ({ name, label, hint }) =>
+      html`<label>${label}<span>${hint}</span><input name="${name}" value="${given.get(name) ?? ""}" autocomplete="off" autocapitalize="off" spellcheck="false"></label>`,
+  );
+  const main = html`<h1>${title}</h1>${notice}
+<p>${binarySize(use.limit_bytes - use.free_bytes)} of ${binarySize(use.limit_bytes)} used</p>
+${rows.length === 0 ? html`<p class="empty">No network uses any storage.</p>` : table}
+<section><h2>Delete tokens in bulk</h2><p class="hint">A token must match every filter that you fill in. Nothing is deleted until you confirm the preview.</p>
+<form action="${path}" class="card fields"><input type="hidden" name="preview" value="true"><div class="filters">${inputs}</div><button>Preview…</button></form></section>`;
   return { title, main };
 }
 
 function renderPreview(query: PurgeQuery, counts: readonly PurgeCount[], path: string): PageContent {
   const total = sumPurgeCounts(counts);
   const isEmpty = total.tokens + total.tombstones === 0;
-  const title = isEmpty
-    ? "Nothing to delete"
-    : `Delete ${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")}?`;
+  const tombstones = total.tombstones === 0 ? "" : ` and ${plural(total.tombstones, "tombstone")}`;
+  const title = isEmpty ? "Nothing to delete" : `Delete ${plural(total.tokens, "token")}${tombstones}?`;
   const fields = renderFields(query);
   const kept = html`A token is protected if it is new, is in the middle of a bootstrap, keeps reporting, owns a domain or was created with a key.
-<form action="${path}" class="actions"><input type="hidden" name="preview" value="true">${fields}<input type="hidden" name="include-protected" value="true"><button>Preview with protected tokens…</button></form>`;
+<form action="${path}" class="actions"><input type="hidden" name="preview" value="true">${fields}<input type="hidden" name="include-protected" value="true"><button class="secondary">Preview with protected tokens…</button></form>`;
   const rows = counts
     .slice(0, ROWS_MAX)
-    .map((it) => [it.network || "unknown", it.tokens, it.tombstones, binarySize(it.bytes)]);
-  const main = html`<h1>${title}</h1>
+    .map((it) => [it.network || "unknown", it.tokens, binarySize(it.bytes)]);
+  const main = html`<h1>${title}</h1><p class="hint">${describeFilters(query)}</p>
 ${total.protected === 0 ? "" : banner("neutral", `${plural(total.protected, "protected token")} will be kept`, kept)}
 ${query.includesProtected ? banner("warning", "Protected tokens are included", html`Members that are still waiting will fail to start.`) : ""}
-${isEmpty ? "" : html`<p>This frees ${binarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Tombstones", "Storage"], rows)}`}
+${isEmpty ? "" : html`<p>This frees ${binarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Storage"], rows)}`}
+${total.tombstones === 0 ? "" : html`<p class="more">A tombstone is the record of a token that has expired or was deleted.</p>`}
 <form method="post" action="${path}" class="actions"><a href="${path}">Cancel</a>${isEmpty ? "" : html`${fields}<button class="danger">Delete tokens</button>`}</form>`;
   return { title, main };
+}
+
+function describeFilters({ networks, label, olderThanMs, newerThanMs }: PurgeQuery): string {
+  const filters = [
+    networks && `from ${networks.length === 1 ? networks[0] : plural(networks.length, "network")}`,
+    label && `with the label ${label}`,
+    olderThanMs && `older than ${shortDurationText(olderThanMs)}`,
+    newerThanMs && `newer than ${shortDurationText(newerThanMs)}`,
+  ];
+  return `Tokens ${filters.filter(Boolean).join(", ")}`;
 }
 
 /** The networks are named one by one, and the time is fixed, so that nothing that is added after the preview is deleted unseen. */

@@ -56,7 +56,6 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Overview", "Tokens created", "overview");
   await press("Networks", "Delete tokens in bulk", "networks");
   await press("Preview…", "no filter is set", "purge-no-filter");
-  await press("Networks", "Delete tokens in bulk");
   await press(STRANGERS, "will be kept", "purge-protected");
   await press("Preview with protected tokens…", "Protected tokens are included", "purge");
   await press("Delete tokens", "Tokens deleted", "purged");
