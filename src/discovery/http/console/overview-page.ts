@@ -115,5 +115,7 @@ function renderCheck({ link, tone, summary, problems = [] }: Check, root: string
 function renderProblem(problem: string): Markup {
   if (!problem.includes("`")) return sentence(problem);
   const parts = problem.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).split("`");
-  return html`${parts.map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`))}.`;
+  // A second dot after a DNS record would look like part of it.
+  const end = problem.endsWith(".`") ? "" : ".";
+  return html`${parts.map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`))}${end}`;
 }
