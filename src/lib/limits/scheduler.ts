@@ -45,6 +45,8 @@ class Scheduler {
   #hasAccepted = false;
   /** The number of turns in a row that have given way to new connections. */
   #acceptTurns = 0;
+  /** Whether every turn has accepted a connection for longer than ACCEPT_TURNS_MAX, so the kernel's queue may be long. */
+  #isFlooded = false;
   #restTimer: NodeJS.Timeout | undefined;
 
   find(client: Client): Address {
@@ -97,6 +99,7 @@ class Scheduler {
   #beginTurn(): void {
     clearTimeout(this.#restTimer);
     const skipsHeavy = this.#hasAccepted && this.#acceptTurns < ACCEPT_TURNS_MAX;
+    this.#isFlooded = this.#hasAccepted && (this.#isFlooded || !skipsHeavy);
     this.#acceptTurns = skipsHeavy ? this.#acceptTurns + 1 : 0;
     this.#hasAccepted = false;
     this.#turnUsedMs = 0;
@@ -138,8 +141,9 @@ class Scheduler {
     return !this.#skipsTurn(client) && this.hasTime(now) && this.#rightOfWay.restMs(client.usage, now) === 0;
   }
 
-  /** Whether the client gives way to new connections. It does not if a light client might be waiting behind it. */
+  /** Whether the client gives way to new connections. Except in a flood, it does not if a light client might be waiting. */
   #skipsTurn({ usage, network }: Address): boolean {
+    if (this.#isFlooded) return this.#acceptTurns > 0;
     if (this.#acceptTurns === 0 || !usage.isHeavy || this.#order.waitingNetworks > 1) return false;
     return network.addresses.size <= 1 || network.usage.allowance.isSpent;
   }

@@ -164,6 +164,26 @@ test("while new connections arrive, the backlog of many networks gets one reques
   expect(served).toBeLessThanOrEqual(10);
 });
 
+test("a lasting flood of connections is accepted faster than the requests of many light networks are served", async () => {
+  let served = 0;
+  for (let n = 0; n < 200; n++)
+    new Lane(`172.16.${n}.1`).later(() => {
+      now += 2;
+      served++;
+    });
+  const accept = async (count: number): Promise<void> => {
+    for (let n = 0; n < count; n++) {
+      connectionAccepted();
+      await nextTurn();
+    }
+  };
+  await accept(66);
+  served = 0;
+  await accept(132);
+  expect(served).toBeGreaterThan(0);
+  expect(served).toBeLessThan(20);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
