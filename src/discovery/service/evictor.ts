@@ -21,6 +21,7 @@ import {
   toEvicted,
 } from "../rules/storage/eviction.ts";
 import { checkPurgeQuery, judgePurge, type PurgeQuery } from "../rules/storage/purge.ts";
+import { eachCharge } from "../rules/storage/stored-size.ts";
 import type { EventLog } from "./event-log.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 
@@ -84,7 +85,9 @@ export class Evictor {
     const { registry, events, now, collectExpired } = this.#options;
     const counts = new Map<string, PurgeCount>();
     const count = (state: Cluster | Tombstone, isKept: boolean): void => {
-      const { network, bytes } = toCandidate(state, registry.usage.keepsHistory, now());
+      const { network } = toCandidate(state, registry.usage.keepsHistory, now());
+      let bytes = 0;
+      eachCharge(state, registry.usage.keepsHistory, (_, charge) => (bytes += charge));
       const none = { network, tokens: 0, tombstones: 0, protected: 0, bytes: 0 };
       const field = isCluster(state) ? "tokens" : "tombstones";
       addPurgeCounts(counts, [isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, bytes }]);

@@ -184,6 +184,33 @@ test("a purge that is cut short can be run again, and spares what has changed si
   expect((await registry.scan(undefined)).states).toHaveLength(2);
 });
 
+test("a purge of a network finds the tokens that it has filled but not created", async () => {
+  const { discovery, create, isLive } = await open();
+  const from = "198.51.0.1";
+  const [filled, touched, keyed] = await Promise.all([
+    create("203.0.113.1", 1),
+    create(HONEST),
+    create(HONEST, 1, "ops"),
+  ]);
+  for (const { token } of [filled, keyed])
+    await discovery.register({ ...request(1, { token, value: longValueOf(1) }), from });
+  await discovery.register({ ...request(1, { token: touched.token }), from });
+  const purge = async (includesProtected: boolean) => {
+    const query = { networks: ["198.51.0.0/24"], includesProtected };
+    return sumPurgeCounts((await discovery.evictor.purge(query, undefined, OPERATOR)).networks);
+  };
+
+  expect(await purge(false)).toMatchObject({ tokens: 0, protected: 1 });
+  const deleted = await purge(true);
+  expect(deleted.tokens).toBe(1);
+  expect(deleted.bytes).toBeGreaterThan(longValueOf(1).length);
+  expect(await Promise.all([filled, touched, keyed].map(({ token }) => isLive(token)))).toEqual([
+    false,
+    true,
+    true,
+  ]);
+});
+
 test("an admin key creates tokens in a full registry, and the API and the console show who filled it and delete their tokens", async () => {
   const key = "admin-secret-0123456789";
   const adminKeyFile = join(temporaryFolder(), "admin");

@@ -4,7 +4,7 @@ import { identifyClient } from "#lib/limits/client.ts";
 import type { Cluster, Tombstone } from "../cluster.ts";
 import { isCluster } from "../cluster-rules.ts";
 import { judgeStanding } from "./eviction.ts";
-import { getPayer } from "./stored-size.ts";
+import { eachCharge, getPayer } from "./stored-size.ts";
 
 /** A token must match every filter that is set. */
 export interface PurgeQuery {
@@ -34,15 +34,30 @@ export function judgePurge(
   now: number,
 ): "deleted" | "kept" | undefined {
   const ageMs = (previewedAt ?? now) - (isCluster(state) ? state.createdAt : state.at);
+  const isCreator = networks === undefined || networks.includes(identifyClient(getPayer(state)).network);
   const isMatch =
     (previewedAt === undefined || ageMs >= 0) &&
-    (networks === undefined || networks.includes(identifyClient(getPayer(state)).network)) &&
+    (isCreator || isFilledBy(state, networks)) &&
     (label === undefined || (isCluster(state) && state.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs);
   if (!isMatch) return undefined;
   const standing = judgeStanding(state, now);
-  return !includesProtected && (standing === "protected" || standing === "justFounded") ? "kept" : "deleted";
+  const isProtected = !isCreator || standing === "protected" || standing === "justFounded";
+  return isProtected && !includesProtected ? "kept" : "deleted";
+}
+
+/**
+ * Whether the networks pay for most of a token that was created without a key. An attacker could otherwise create its
+ * tokens from one small network and fill them from others. The token may be a victim's, so it counts as protected.
+ */
+function isFilledBy(state: Cluster | Tombstone, networks: readonly string[]): boolean {
+  if (state.createdBy !== undefined) return false;
+  let lead = 0;
+  eachCharge(state, false, (payer, bytes) => {
+    lead += networks.includes(identifyClient(payer).network) ? bytes : -bytes;
+  });
+  return lead > 0;
 }
 
 /** Parses networks with commas between them. An address is rejected, because it would select its neighbours too. */
