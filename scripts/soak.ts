@@ -4,6 +4,7 @@
  * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces machines
  * (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore.
  * With `--of upkeep`, a cluster must survive a small quota, rolling refreshes and a failing bucket by itself.
+ * With `--of public`, a stranger attacks a public service while its users boot clusters (test/system/public-attack).
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
@@ -15,6 +16,7 @@ import { Cluster } from "#test/support/lab/cluster.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { Faults } from "#test/system/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
+import { soakPublic } from "#test/system/public-attack/soak.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
 import { soakReplacement } from "#test/system/replacement/soak.ts";
 import { seededFlags } from "#test/system/v3-faults/flags.ts";
@@ -55,8 +57,8 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, and upkeep all three",
-      ["nodes", "registry", "replacement", "agent", "upkeep"],
+      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, upkeep all three, and public --minutes and its own flags",
+      ["nodes", "registry", "replacement", "agent", "upkeep", "public"],
       "nodes",
     ),
     only: text("The one replacement, agent or upkeep run to make, such as 'etcd 3.5' or quorate", "", "NAME"),
@@ -68,6 +70,10 @@ const FLAGS = {
     clients: integer("Clients at once", 8, 1, 1000),
     keys: integer("Keys at a time, of v2", 4, 1, 1000),
   },
+  "The public service": {
+    store: choice("Where it keeps its registry", ["sqlite", "etcd"], "sqlite"),
+    "storage-limit": integer("Its storage in MiB, which the attack must be able to fill", 32, 16, 4096),
+  },
 } as const;
 
 async function main(argv: readonly string[]): Promise<number> {
@@ -78,6 +84,7 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
   if (values.of === "registry") return soakRegistry(values.seed, values.minutes);
+  if (values.of === "public") return soakPublic(values, LOGS, print);
   if (values.of !== "nodes") return soakReplacement(values.of, values, LOGS, print);
   const { api, story, members, minutes, seconds, clients, keys } = values;
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);

@@ -218,18 +218,22 @@ export function srvQuery(domain: string, id: number): Buffer {
   return encode({ type: "query", id, questions: [{ type: "SRV", name }] });
 }
 
-/** Makes a token whose members have long names and 16 long peer URLs each: 8 KB a member. */
+/** Returns a registration with a long name and 16 long peer URLs, which takes 8 KB. */
+export function formatLargeMember(member: number): string {
+  const domain = `${"d".repeat(56)}.`.repeat(4);
+  const name = `m${member}`.padEnd(250, "n");
+  return Array.from({ length: 16 }, (_, at) => `${name}=http://m${member}u${at}.${domain}test:2380`).join(
+    ",",
+  );
+}
+
 export async function newLargeToken(port: number, size: number, members: number): Promise<string> {
   const token = await newToken(port, size);
-  const domain = `${"d".repeat(56)}.`.repeat(4);
-  for (let member = 1; member <= members; member++) {
-    const name = `m${member}`.padEnd(250, "n");
-    const urls = Array.from({ length: 16 }, (_, at) => `${name}=http://m${member}u${at}.${domain}test:2380`);
+  for (let member = 1; member <= members; member++)
     await sendOk(
       { port, method: "PUT", path: `/${token}/${member}`, headers: FORM },
-      `value=${urls.join(",")}`,
+      `value=${formatLargeMember(member)}`,
     );
-  }
   return token;
 }
 

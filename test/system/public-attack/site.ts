@@ -1,0 +1,107 @@
+/** A service with `--public` on its real ports, in a network namespace that leaves this machine's network alone. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/lab/certificates.ts";
+import { READY } from "#test/support/lab/etcd.ts";
+import type { Lab, Place } from "#test/support/lab/lab.ts";
+import { CLIENT_ADDRESS, createBridge, Machine } from "#test/support/lab/machine.ts";
+import { openNamespace } from "#test/support/lab/namespace.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import type { StorageUse } from "#wire/discovery/admin-api.ts";
+import { HOST, SERVICE_FILES_MAX, SERVICE_IPV6, STRANGER_RANGES } from "./addresses.ts";
+
+const LOCAL_URL = "http://127.0.0.1:8087";
+const STRANGER_GATEWAY = { ipv4: "10.0.255.1", ipv6: "fd00::2" };
+
+export interface SiteOptions {
+  readonly store: "sqlite" | "etcd";
+  /** In MiB. */
+  readonly storageLimit: number;
+}
+
+export interface Site extends SiteOptions {
+  /** The service's machine, and the bridge for the users' machines. */
+  readonly hub: Place;
+  readonly strangerMachine: Machine;
+  readonly service: Program;
+  /** Runs `quorate` as the operator. */
+  operate(...args: readonly string[]): Promise<string>;
+  readStorage(): Promise<StorageUse>;
+  countEvictions(): Promise<number>;
+}
+
+export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOptions): Promise<Site> {
+  const { ca, issue } = await makeAuthority(lab);
+  const { cert, key } = await issue("discovery", [`DNS:${HOST}`]);
+  const namespace = await openNamespace(lab, {
+    nameserver: CLIENT_ADDRESS,
+    hosts: [`${CLIENT_ADDRESS} ${HOST}`],
+  });
+  const trust = ["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"].map((name) => `${name}=${ca}`);
+  const withNiceness = (niceness: number): Place => ({
+    wrap: (command, args) =>
+      namespace.wrap("env", [
+        "NO_PROXY=*",
+        "no_proxy=*",
+        ...trust,
+        "nice",
+        `-n${niceness}`,
+        command,
+        ...args,
+      ]),
+  });
+  // Real users and strangers have their own CPUs. Here the users' programs come first, and the stranger's last.
+  const hub = withNiceness(0);
+  const place = withNiceness(5);
+  await createBridge(lab, hub);
+  const strangerMachine = await plugInStranger(lab, withNiceness(10));
+
+  const flags = [
+    `--public=${HOST}`,
+    `--cert-file=${cert}`,
+    `--key-file=${key}`,
+    `--storage-limit=${options.storageLimit}`,
+  ];
+  if (options.store === "etcd") {
+    await lab.start("store", etcd.etcd, ["--auto-compaction-retention=1m"], { place }).says(READY);
+    flags.push("--store=etcd", "--store-endpoints=http://127.0.0.1:2379");
+  }
+  const data = join(lab.dir, "service");
+  const serve = [`--nofile=${SERVICE_FILES_MAX}`, QUORATE, "serve", `--data-dir=${data}`, ...flags];
+  const service = lab.start("service", "prlimit", serve, { place });
+  await service.says(/ready to serve discovery requests/);
+
+  const keyFile = join(data, "admin.key");
+  const authorization = `Authorization: Bearer ${readFileSync(keyFile, "utf8").trim().split(" ").at(-1)}`;
+  const get = (path: string): Promise<string> =>
+    lab.ok("curl", ["-fsS", "--max-time", "30", "-H", authorization, LOCAL_URL + path], { place: hub });
+  return {
+    ...options,
+    hub,
+    strangerMachine,
+    service,
+    operate: (...args) =>
+      lab.ok(QUORATE, [...args, `--server=${LOCAL_URL}`, `--access-key-file=${keyFile}`], { place: hub }),
+    readStorage: async () => JSON.parse(await get("/admin/storage?limit=1000")) as StorageUse,
+    async countEvictions() {
+      const counters = (await get("/metrics")).matchAll(/^quorate_storage_evictions_total\S* (\d+)/gm);
+      return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
+    },
+  };
+}
+
+/** A local route lets the machine use every address of its ranges. */
+async function plugInStranger(lab: Lab, hub: Place): Promise<Machine> {
+  const machine = new Machine(lab, "stranger", STRANGER_GATEWAY.ipv4, hub);
+  await machine.plugIn();
+  await machine.configure(`ip address add ${STRANGER_GATEWAY.ipv6}/64 dev eth0 nodad
+ip route add local ${STRANGER_RANGES.ipv4} dev lo
+ip route add local ${STRANGER_RANGES.ipv6} dev lo
+echo 1 > /proc/sys/net/ipv6/ip_nonlocal_bind`);
+  const routes = `ip address add ${SERVICE_IPV6}/64 dev hub nodad
+ip route add ${STRANGER_RANGES.ipv4} via ${STRANGER_GATEWAY.ipv4}
+ip route add ${STRANGER_RANGES.ipv6} via ${STRANGER_GATEWAY.ipv6}`;
+  await lab.ok("sh", ["-ec", routes], { place: hub });
+  return machine;
+}

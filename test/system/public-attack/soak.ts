@@ -1,0 +1,202 @@
+/** `npm run soak -- --of public`: a stranger attacks a public service, and its users must hardly notice. */
+import { ok, strictEqual } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
+import { must } from "#lib/assert.ts";
+import { binarySize } from "#lib/bytes/binary-size.ts";
+import { UsageError } from "#lib/errors.ts";
+import { both, type EtcdBinaries, etcd35, etcd36 } from "#test/support/lab/binaries.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Lab } from "#test/support/lab/lab.ts";
+import { fleetsNeed } from "../replacement/fleet.ts";
+import { isStrangerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
+import { openSite, type Site, type SiteOptions } from "./site.ts";
+import { type Bootstrap, Users } from "./users.ts";
+
+const BOOT_INTERVAL_MS = 10_000;
+const QUIET_MS_MAX = 60_000;
+/** How much longer than its median in the quiet phase a boot or a replacement may take. */
+const DELAY_MS_MAX = 2000;
+/** With `--store etcd`, deleted tokens take room until the next compaction. */
+const COMPACTION_PATIENCE_MS = 180_000;
+
+type Print = (line: string) => void;
+/** The milliseconds that each boot and replacement took, by its kind. */
+type Times = Map<string, number[]>;
+
+interface SoakOptions extends SiteOptions {
+  readonly minutes: number;
+}
+
+/** @returns the exit code. */
+export async function soakPublic(options: SoakOptions, logs: string, print: Print): Promise<number> {
+  const needs = both(etcd35, fleetsNeed);
+  if (needs.type === "missing") throw new UsageError(needs.reason);
+  const [etcd] = needs.value;
+  const lab = new Lab();
+  const failures: string[] = [];
+  const fail = (failure: string): void => {
+    failures.push(failure);
+    print(`FAILED: ${failure}`);
+  };
+  try {
+    await new PublicSoak(lab, await openSite(lab, etcd, options), etcd, print, fail).run(options);
+  } catch (error) {
+    fail(inspect(error));
+  } finally {
+    if (failures.length > 0) lab.saveOutputs(logs);
+    await lab.close();
+  }
+  print(failures.length === 0 ? "Passed." : `${failures.length} failures; whole logs: ${logs}`);
+  return failures.length === 0 ? 0 : 1;
+}
+
+class PublicSoak {
+  readonly #lab: Lab;
+  readonly #site: Site;
+  readonly #users: Users;
+  readonly #bootstraps: readonly [Bootstrap, ...Bootstrap[]];
+  readonly #print: Print;
+  /** Records a failure. The run continues, so that it shows all of them. */
+  readonly #fail: Print;
+  #peakStorageBytes = 0;
+
+  constructor(lab: Lab, site: Site, etcd: EtcdBinaries, print: Print, fail: Print) {
+    this.#lab = lab;
+    this.#site = site;
+    this.#users = new Users(lab, site.hub, etcd);
+    const v2 = { protocol: "v2", etcd } as const;
+    this.#bootstraps = etcd36.type === "found" ? [v2, { protocol: "v3", etcd: etcd36.value }] : [v2];
+    this.#print = print;
+    this.#fail = fail;
+  }
+
+  async run({ minutes, store, storageLimit }: SoakOptions): Promise<void> {
+    this.#print(
+      `The service has --store ${store}, --storage-limit ${storageLimit} and ${SERVICE_FILES_MAX} open files.`,
+    );
+    if (etcd36.type === "missing") this.#print(`No member uses v3 discovery, because ${etcd36.reason}.`);
+    await this.#users.foundSignedCluster();
+    // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.
+    await this.#users.replaceMember();
+    this.#print("The quiet phase has begun.");
+    const quiet = await this.#useService(Math.min(QUIET_MS_MAX, minutes * 30_000));
+
+    const program = [join(import.meta.dirname, "stranger-program.ts")];
+    const stranger = this.#lab.start("stranger", process.execPath, program, {
+      place: this.#site.strangerMachine,
+    });
+    this.#print((await stranger.says(/The attack has begun\./))[0]);
+    const mark = stranger.mark();
+    const attacked = await this.#useService(minutes * 60_000);
+    const { code } = await stranger.stop();
+    this.#print(stranger.output.slice(mark).trimEnd());
+    if (code !== 0) this.#fail("the stranger did not last until the end");
+
+    this.#compare(quiet, attacked);
+    await this.#describeService();
+    await this.#cleanUp();
+  }
+
+  /** Boots a cluster at every interval, and meanwhile replaces one member after another. */
+  async #useService(durationMs: number): Promise<Times> {
+    const times: Times = new Map();
+    const startMs = performance.now();
+    const getElapsedMs = (): number => performance.now() - startMs;
+    const measure = async (kind: string, act: () => Promise<number>): Promise<boolean> => {
+      const name = `the ${kind} at ${(getElapsedMs() / 1000).toFixed(0)} s`;
+      try {
+        const tookMs = await act();
+        times.set(kind, [...(times.get(kind) ?? []), tookMs]);
+        this.#print(`  ${name} took ${formatSeconds(tookMs)}`);
+        return true;
+      } catch (error) {
+        this.#fail(`${name}: ${inspect(error)}`);
+        return false;
+      }
+    };
+    const keepReplacing = async (): Promise<void> => {
+      for (let isWhole = true; isWhole && getElapsedMs() < durationMs; )
+        isWhole = await measure("replacement", () => this.#users.replaceMember());
+    };
+    const tasks: Promise<unknown>[] = [keepReplacing()];
+    for (let round = 0; round * BOOT_INTERVAL_MS < durationMs; round++) {
+      const bootstrap = this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
+      tasks.push(measure(`${bootstrap.protocol} boot`, () => this.#users.boot(bootstrap)));
+      await sleep(BOOT_INTERVAL_MS);
+      tasks.push(this.#sampleStorage());
+    }
+    await Promise.all(tasks);
+    return times;
+  }
+
+  async #sampleStorage(): Promise<void> {
+    try {
+      const use = await this.#site.readStorage();
+      this.#peakStorageBytes = Math.max(this.#peakStorageBytes, use.limit_bytes - use.free_bytes);
+    } catch (error) {
+      this.#fail(`the operator cannot see the storage: ${String(error)}`);
+    }
+  }
+
+  #compare(quiet: Times, attacked: Times): void {
+    for (const [kind, times] of attacked) {
+      const baseMs = getMedian(quiet.get(kind) ?? []);
+      const under = `median ${formatSeconds(getMedian(times))} and worst ${formatSeconds(Math.max(...times))}`;
+      this.#print(
+        `${kind}: quiet median ${formatSeconds(baseMs)}; under attack ${under}, of ${times.length}`,
+      );
+      const late = times.filter((ms) => ms > baseMs + DELAY_MS_MAX).length;
+      if (late > 0)
+        this.#fail(`${kind}: ${late} of ${times.length} took over ${formatSeconds(DELAY_MS_MAX)} longer`);
+    }
+  }
+
+  async #describeService(): Promise<void> {
+    const { pid, output } = this.#site.service;
+    const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
+    const evictions = await this.#site.countEvictions();
+    this.#print(
+      `The service used up to ${binarySize(peakKib * 1024)} of memory and ${binarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${binarySize(output.length)}.`,
+    );
+    if (evictions === 0) this.#fail("the attack did not fill the registry; lower --storage-limit");
+  }
+
+  /** Follows "Clean up after an attack" in docs/reference/public.md. */
+  async #cleanUp(): Promise<void> {
+    const unusedUrl = await this.#users.createToken();
+    const { networks } = await this.#site.readStorage();
+    const realBytes = networks.filter(({ network }) => !isStrangerNetwork(network)).map(({ bytes }) => bytes);
+    ok(realBytes.length > 0, "the users' networks are not listed");
+    const sizeKib = Math.ceil((1.5 * Math.max(...realBytes)) / 1024);
+    const purge = `token purge --larger-than ${sizeKib} --include-protected --yes`;
+    const output = await this.#site.operate(...purge.split(" "));
+    this.#print(`quorate ${purge}\n  ${output.split("\n").at(-1)}`);
+    await this.#users.checkTokens();
+    await Promise.all([this.#users.boot(this.#bootstraps[0], unusedUrl), this.#users.replaceMember()]);
+    this.#print("The users' tokens and the signed cluster still work.");
+
+    const checkGone = async (): Promise<true> => {
+      const use = await this.#site.readStorage();
+      const left = use.networks.filter(({ network, bytes }) => isStrangerNetwork(network) && bytes > 0);
+      strictEqual(left.map(({ network, bytes }) => `${network} ${binarySize(bytes)}`).join(", "), "");
+      return true;
+    };
+    if (this.#site.store === "sqlite") await checkGone();
+    else await eventually("the stranger's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS);
+    this.#print("The stranger's storage is gone.");
+  }
+}
+
+function getMedian(numbers: readonly number[]): number {
+  return must(
+    numbers.toSorted((a, b) => a - b)[(numbers.length - 1) >> 1],
+    () => "the quiet phase has failed",
+  );
+}
+
+function formatSeconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`;
+}

@@ -1,0 +1,257 @@
+/** The stranger's mix of traffic. Together, the rates come to more than its bandwidth. */
+import { randomBytes, randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { isIPv6, type Socket } from "node:net";
+import { frame as toDnsFrame } from "#discovery/dns/framing.ts";
+import { must } from "#lib/assert.ts";
+import { frame, HELLO } from "#test/wire/grpc/support/frames.ts";
+import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { formatLargeMember, srvQuery } from "../attacks/attacks.ts";
+import { EVENTS, httpRequest, PAGE } from "../attacks/floods/flood.ts";
+import { responseReader } from "../attacks/floods/response-reader.ts";
+import { grpcCalls } from "../attacks/traffic.ts";
+import { getStrangerAddress, HOST, STRANGER_NETWORKS, STRANGER_SOCKETS_MAX } from "./addresses.ts";
+import { getServiceAddress, type StrangerClient } from "./stranger-client.ts";
+
+export interface Tactic {
+  readonly perSecond: number;
+  /** The most calls of `act` that may be unfinished. Most are a little above one of the service's limits. */
+  readonly openMax: number;
+  readonly act: (client: StrangerClient) => Promise<unknown>;
+}
+
+/** The last network only creates the shared tokens, which the others fill. It thus stays too small for a purge by size. */
+const CREATOR = STRANGER_NETWORKS - 1;
+const SHARED_TOKENS = 12;
+const LARGE_MEMBERS = 32;
+/** Enough tokens to get past the limits for each token. */
+const IDLE_TOKENS_MAX = 100;
+/** The sockets of all tactics but the long polls. */
+const OTHER_SOCKETS = 9800;
+const YEAR_MS = 365 * 86_400_000;
+
+const pick = <T>(list: readonly T[]): T => must(list[randomInt(list.length)], () => "the list is empty");
+const makeId = (): string => randomBytes(7).toString("hex").replace(/^0/, "1");
+/** Each new connection comes from another address. */
+const pickAddress = (): string => getStrangerAddress(randomInt(STRANGER_NETWORKS), randomInt(65_536));
+/** Requests come from few addresses of each network, so that they can reuse connections. */
+const pickSender = (first = 0, end = STRANGER_NETWORKS): string =>
+  getStrangerAddress(randomInt(first, end), randomInt(4));
+/** A network whose protected tokens have used up its share cannot start a bootstrap, so the networks divide the work. */
+const pickHoarder = (): string => pickSender(0, CREATOR / 2);
+const pickFounder = (): string => pickSender(CREATOR / 2, CREATOR);
+
+async function createToken(client: StrangerClient, from: string, size: number): Promise<string | undefined> {
+  return (await client.send(from, `GET /new?size=${size}`))?.trim().slice(-32);
+}
+
+function register(client: StrangerClient, from: string, token: string): Promise<unknown> {
+  return client.send(from, `PUT /${token}/${makeId()}`, `value=${formatLargeMember(randomInt(1e9))}`);
+}
+
+function post(client: StrangerClient, from: string, key: TokenKey, message: Unsigned): Promise<unknown> {
+  return client.send(from, `POST /${key.token}?signed`, JSON.stringify(key.sign(message)));
+}
+
+/** Sends a request now and at every interval, which keeps the connection open. */
+function keepAsking(
+  client: StrangerClient,
+  socket: Socket,
+  protocol: "http" | "dns",
+  request: Uint8Array,
+): void {
+  const timer = setInterval(() => socket.write(request), protocol === "http" ? 60_000 : 8000);
+  const read = responseReader(
+    protocol,
+    (status) => client.count(status),
+    () => undefined,
+  );
+  socket.on("data", read).on("close", () => clearInterval(timer));
+  socket.write(request);
+}
+
+function watch(socket: Socket, token: string): void {
+  const folder = `/_etcd/registry/${token}/members`;
+  const createRequest = rpc.newWatchCreateRequest({
+    key: Buffer.from(`${folder}/`),
+    rangeEnd: Buffer.from(`${folder}0`),
+  });
+  const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
+  socket.write(Buffer.concat([HELLO, grpcCalls(100, "Watch/Watch", request)]));
+  // The service pings only a silent connection, so the frame arrives alone.
+  socket.on("data", (chunk: Buffer) => {
+    if (chunk.length === 17 && chunk[3] === FrameType.ping)
+      socket.write(frame(FrameType.ping, FrameFlag.ack, 0, chunk.subarray(9)));
+  });
+}
+
+/** Creates the tokens that make requests expensive. @returns the tactics by name. */
+export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Record<string, Tactic>>> {
+  const shared: string[] = [];
+  const describeFailure = (): string => `the stranger could not prepare: ${[...setup.outcomes].join(" ")}`;
+  for (let at = 0; at < SHARED_TOKENS; at++) {
+    const token = must(
+      await createToken(setup, getStrangerAddress(CREATOR, at), at === 0 ? 9 : 1),
+      describeFailure,
+    );
+    for (let member = 0; member < (at === 0 ? LARGE_MEMBERS : 1); member++)
+      await register(setup, pickHoarder(), token);
+    shared.push(token);
+  }
+  const [large] = shared;
+  const idle = [...shared];
+  const domain = must(await setup.send(pickSender(), `GET /${large}?domain`), describeFailure).trim();
+  const makeQuery = (): Buffer => srvQuery(pick([domain, `${randomBytes(16).toString("hex")}.d.${HOST}`]), 1);
+  const udpSockets = Array.from({ length: STRANGER_NETWORKS }, (_, network) => {
+    const from = getStrangerAddress(network, 0);
+    return {
+      socket: createSocket(isIPv6(from) ? "udp6" : "udp4").bind(0, from),
+      to: getServiceAddress(from),
+    };
+  });
+  const holdRequest = (
+    client: StrangerClient,
+    to: 80 | "http/1.1",
+    route: string,
+    headers = {},
+  ): Promise<void> =>
+    client.hold(pickAddress(), to, (socket) =>
+      keepAsking(client, socket, "http", httpRequest(route, "", { Host: HOST, ...headers })),
+    );
+
+  return {
+    "large bootstraps": {
+      perSecond: 50,
+      openMax: 200,
+      async act(client) {
+        const from = pickFounder();
+        const token = await createToken(client, from, 1);
+        if (token !== undefined) await register(client, from, token);
+      },
+    },
+    "unused tokens": {
+      perSecond: 20,
+      openMax: 100,
+      async act(client) {
+        const token = await createToken(client, pickHoarder(), 9);
+        if (token !== undefined && idle.length < IDLE_TOKENS_MAX) idle.push(token);
+      },
+    },
+    "large proxies": {
+      perSecond: 3,
+      openMax: 20,
+      act: (client) => register(client, pickHoarder(), pick(shared)),
+    },
+    "signed reports": {
+      perSecond: 15,
+      openMax: 100,
+      act(client) {
+        const urls = { peerUrls: ["http://a.test:2380"], clientUrls: ["http://a.test:2379"] };
+        const members = [{ id: makeId(), name: "a", isLearner: false, ...urls }];
+        const report = {
+          size: 9,
+          time: Date.now(),
+          clusterId: makeId(),
+          generation: 1,
+          sequence: 1,
+          members,
+        };
+        return post(client, pickHoarder(), new TokenKey(), { purpose: "report", ...report });
+      },
+    },
+    "signed tombstones": {
+      perSecond: 15,
+      openMax: 100,
+      async act(client) {
+        const from = pickHoarder();
+        const key = new TokenKey();
+        const time = Date.now();
+        const created = await post(client, from, key, {
+          purpose: "descriptor",
+          size: 1,
+          time,
+          foundUntil: time + YEAR_MS,
+        });
+        if (created !== undefined) await post(client, from, key, { purpose: "deletion", time });
+      },
+    },
+    "expensive pages": {
+      perSecond: 150,
+      openMax: 200,
+      act(client) {
+        const path = pick([
+          `/${large}`,
+          `/${pick(shared)}?status`,
+          `/docs/search?q=cluster+membr+${makeId()}`,
+          "/",
+        ]);
+        return client.send(pickSender(), `GET ${path}`, "", PAGE.headers);
+      },
+    },
+    "malformed forms": {
+      perSecond: 4,
+      openMax: 20,
+      act: (client) => client.send(pickSender(), "POST /new", "%ff&".repeat(16_000)),
+    },
+    "guessed keys": {
+      perSecond: 50,
+      openMax: 100,
+      act: (client) =>
+        client.send(pickSender(), "GET /admin/tokens", "", { Authorization: `Bearer ${makeId()}` }),
+    },
+    "TLS handshakes": {
+      perSecond: 30,
+      openMax: 200,
+      act: (client) => client.hold(pickAddress(), "http/1.1", (socket) => socket.destroy()),
+    },
+    "connections that end at once": {
+      perSecond: 1000,
+      openMax: 300,
+      act: (client) => client.hold(pickAddress(), 443, (socket) => socket.resetAndDestroy()),
+    },
+    "silent connections": {
+      perSecond: 200,
+      openMax: 2000,
+      act: (client) => client.hold(pickAddress(), 443, () => undefined),
+    },
+    "idle connections to port 80": {
+      perSecond: 50,
+      openMax: 1000,
+      act: (client) => holdRequest(client, 80, "GET /"),
+    },
+    "long polls": {
+      perSecond: 150,
+      openMax: Math.min(20_000, STRANGER_SOCKETS_MAX - OTHER_SOCKETS),
+      act: (client) => holdRequest(client, "http/1.1", `GET /${pick(idle)}?wait=true&recursive=true`),
+    },
+    "live pages": {
+      perSecond: 40,
+      openMax: 2100,
+      act: (client) => holdRequest(client, "http/1.1", `GET /${pick(shared)}`, EVENTS.headers),
+    },
+    "connections with 100 watches": {
+      perSecond: 10,
+      openMax: 1100,
+      act: (client) => client.hold(pickAddress(), "h2", (socket) => watch(socket, pick(idle))),
+    },
+    "DNS over TCP": {
+      perSecond: 60,
+      openMax: 2100,
+      act: (client) =>
+        client.hold(pickAddress(), 53, (socket) =>
+          keepAsking(client, socket, "dns", toDnsFrame(makeQuery())),
+        ),
+    },
+    "DNS over UDP": {
+      perSecond: 1500,
+      openMax: 1000,
+      act(client) {
+        const { socket, to } = pick(udpSockets);
+        client.count("sent");
+        return new Promise((resolve) => socket.send(makeQuery(), 53, to, resolve));
+      },
+    },
+  };
+}
