@@ -2,6 +2,7 @@
 
 import type { HostPort } from "#lib/host-port.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
+import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
 import { bindUdp } from "./bind.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { readQuery } from "./query.ts";
@@ -52,7 +53,7 @@ export function respondAlways(
 }
 
 /** All UDP queries are one client of the main thread, because anybody can forge their addresses. */
-export const udpLane: Lane = new Lane("udp");
+export const udpLane: Lane = new Lane(UDP_CLIENTS);
 /** Further queries are dropped, as a full socket buffer would drop them. */
 const WAITING_MAX = 4096;
 

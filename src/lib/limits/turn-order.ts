@@ -8,14 +8,20 @@ import { NetworkUsage, Usage } from "./right-of-way.ts";
 
 /** Addresses without waiting work are forgotten when there are more than this, and likewise networks. */
 const REMEMBERED_MAX = 10_000;
+/** The one client for all UDP queries, whose source addresses can be forged. */
+export const UDP_CLIENTS = "udp";
+/** That client stands for many networks, so it weighs as much as this part of the waiting ones. */
+const UDP_WEIGHT = 1 / 2;
 
 export class NetworkState<Lane extends FairUser> extends FairUser {
   /** The addresses that have waiting work. */
   readonly addresses = new FairQueue<AddressState<Lane>>();
   readonly usage: NetworkUsage;
+  readonly isUdp: boolean;
 
-  constructor(now: number) {
+  constructor(name: string, now: number) {
     super();
+    this.isUdp = name === UDP_CLIENTS;
     this.usage = new NetworkUsage(now);
   }
 }
@@ -65,7 +71,8 @@ export class TurnOrder<Lane extends FairUser> {
     const known = this.#addresses.get(client.address);
     if (known !== undefined) return known;
     if (this.#addresses.size >= this.#forgetAtSize) this.#forgetIdle();
-    const network = this.#networks.get(client.network) ?? new NetworkState<Lane>(this.#clock());
+    const network =
+      this.#networks.get(client.network) ?? new NetworkState<Lane>(client.network, this.#clock());
     const address = new AddressState(network, this.#clock());
     this.#networks.set(client.network, network);
     this.#addresses.set(client.address, address);
@@ -89,7 +96,8 @@ export class TurnOrder<Lane extends FairUser> {
   /** Charges an address and its network. */
   charge(address: AddressState<Lane>, ms: number): void {
     address.network.addresses.charge(address, ms);
-    this.#waiting.charge(address.network, ms);
+    const weight = address.network.isUdp ? Math.max(1, this.#waiting.size * UDP_WEIGHT) : 1;
+    this.#waiting.charge(address.network, ms / weight);
   }
 
   #forgetIdle(): void {

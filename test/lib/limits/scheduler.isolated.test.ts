@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { connectionAccepted, Lane, laneOfAddress, schedulerStats } from "#lib/limits/scheduler.ts";
+import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
 import { inLane } from "#wire/server/in-lane.ts";
 
 let now = 0;
@@ -182,6 +183,22 @@ test("a lasting flood of connections is accepted faster than the requests of man
   await accept(132);
   expect(served).toBeGreaterThan(0);
   expect(served).toBeLessThan(20);
+});
+
+test("UDP queries get about a third of the time, however many networks are busy", async () => {
+  const log: string[] = [];
+  const fill = (name: string): void => {
+    const lane = new Lane(name);
+    for (let n = 0; n < 400; n++)
+      lane.later(() => {
+        now += 0.01;
+        log.push(name);
+      });
+  };
+  for (let n = 0; n < 50; n++) fill(`172.17.${n}.1`);
+  fill(UDP_CLIENTS);
+  await idle();
+  expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
 });
 
 test("a lane pays for the continuations of its promises", async () => {
