@@ -72,7 +72,7 @@ const FLAGS = {
   },
   "The public service": {
     store: choice("Where it keeps its registry", ["sqlite", "etcd"], "sqlite"),
-    "storage-limit": integer("Its storage in MiB, which the attack must be able to fill", 32, 16, 4096),
+    "storage-limit": integer("Its storage in MiB, which the attack must be able to fill", 16, 16, 4096),
   },
 } as const;
 

@@ -16,7 +16,11 @@ export const TOKEN_FILTERS = {
 /** A variable in the environment must not change what a purge deletes. */
 export const PURGE_FILTERS = {
   network: withoutVariable<readonly string[] | undefined>({
-    ...text("only tokens created without a key from these networks, separated by commas", "", "NETWORKS"),
+    ...text(
+      "only tokens without a key that these networks created or filled, separated by commas",
+      "",
+      "NETWORKS",
+    ),
     fallback: undefined,
     parse: parseNetworks,
   }),
