@@ -6,6 +6,8 @@ import { Heap } from "../heap.ts";
 
 /** An idle user saves up at most this much time, which puts its next request ahead of all busy users. */
 const CREDIT_MS = 20;
+/** Beyond its credit, a network waits for all busy ones. This covers a cluster's bootstrap and a garbage collection. */
+const TRUSTED_CREDIT_MS = 200;
 
 export class FairUser {
   heapIndex = -1;
@@ -17,15 +19,19 @@ export class FairUser {
 
 export class FairQueue<T extends FairUser> {
   readonly #waiting = new Heap<T>((a, b) => ((a.usedMs ?? 0) - (b.usedMs ?? 0) || a.arrival - b.arrival) < 0);
-  /** The time that a user would have got if it had always been waiting. */
+  /** The time that a user would have got if it had always been waiting. With `trustsNewcomers`, it follows the busy user that is last. */
   #clockMs = 0;
   #arrivals = 0;
+  readonly #trustsNewcomers: boolean;
+  readonly #creditMs: number;
   readonly #newcomerCreditMs: number;
 
   /** With `trustsNewcomers`, a new user counts as one that has been idle. Set it if users cannot change their identity. */
   constructor({ trustsNewcomers = false } = {}) {
+    this.#trustsNewcomers = trustsNewcomers;
+    this.#creditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS;
     // With half of the credit, reconnecting does not overtake a user that has used little.
-    this.#newcomerCreditMs = trustsNewcomers ? CREDIT_MS : CREDIT_MS / 2;
+    this.#newcomerCreditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS / 2;
   }
 
   /** The waiting user that has used the least. */
@@ -52,13 +58,16 @@ export class FairQueue<T extends FairUser> {
   charge(user: T, ms: number): void {
     const isWaiting = user.heapIndex !== -1;
     user.usedMs = this.#positionOf(user) + ms;
-    this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));
     if (isWaiting) this.#waiting.set(user);
+    // Users that all began with full credit would keep it for ever if the clock advanced as fast as they do.
+    if (this.#trustsNewcomers)
+      this.#clockMs = Math.max(this.#clockMs, Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs));
+    else this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));
   }
 
   #positionOf({ usedMs }: T): number {
     return usedMs === undefined
       ? this.#clockMs - this.#newcomerCreditMs
-      : Math.max(usedMs, this.#clockMs - CREDIT_MS);
+      : Math.max(usedMs, this.#clockMs - this.#creditMs);
   }
 }

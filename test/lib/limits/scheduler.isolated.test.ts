@@ -201,6 +201,23 @@ test("UDP queries get about a third of the time, however many networks are busy"
   expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
 });
 
+test("a new network does the work of a whole bootstrap ahead of fifty busy networks", async () => {
+  const log: string[] = [];
+  const fill = (ip: string, name: string, count: number): void => {
+    const lane = new Lane(ip);
+    for (let n = 0; n < count; n++)
+      lane.later(() => {
+        now += 5;
+        log.push(name);
+      });
+  };
+  for (let n = 0; n < 50; n++) fill(`172.18.${n}.1`, "busy", 70);
+  while (log.length < 2500) await nextTurn();
+  fill(newAddress(), "new", 20);
+  await idle();
+  expect(log.lastIndexOf("new") - log.indexOf("new")).toBeLessThan(50);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
