@@ -32,8 +32,8 @@ export interface Site extends SiteOptions {
 }
 
 export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOptions): Promise<Site> {
-  const { ca, issue } = await makeAuthority(lab);
-  const { cert, key } = await issue("discovery", [`DNS:${HOST}`]);
+  const { ca, ...authority } = await makeAuthority(lab);
+  const { cert, key } = await authority.issue("discovery", [`DNS:${HOST}`]);
   const namespace = await openNamespace(lab, {
     nameserver: CLIENT_ADDRESS,
     hosts: [`${CLIENT_ADDRESS} ${HOST}`],

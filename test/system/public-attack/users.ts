@@ -118,8 +118,14 @@ export class Users {
 
   async #provision(): Promise<Host> {
     const args = ({ name, dataDir, address }: Host): readonly string[] => [
-      ...["join", `--discovery=${this.#joinUrl}`, "--replace-after=1s", "--", this.#etcd.etcd],
-      ...[`--name=${name}`, `--data-dir=${dataDir}`, ...STEADY],
+      "join",
+      `--discovery=${this.#joinUrl}`,
+      "--replace-after=1s",
+      "--",
+      this.#etcd.etcd,
+      `--name=${name}`,
+      `--data-dir=${dataDir}`,
+      ...STEADY,
       ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=http://${address}:2379`),
       ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=http://${address}:2380`),
     ];
