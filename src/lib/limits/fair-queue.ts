@@ -55,6 +55,13 @@ export class FairQueue<T extends FairUser> {
     this.#waiting.remove(user);
   }
 
+  /** Takes away the time that a waiting user has saved up. */
+  dropCredit(user: T): void {
+    if ((user.usedMs ?? 0) >= this.#clockMs) return;
+    user.usedMs = this.#clockMs;
+    this.#waiting.set(user);
+  }
+
   charge(user: T, ms: number): void {
     const isWaiting = user.heapIndex !== -1;
     user.usedMs = this.#positionOf(user) + ms;

@@ -8,6 +8,8 @@ import { NetworkUsage, Usage } from "./right-of-way.ts";
 
 /** Addresses without waiting work are forgotten when there are more than this, and likewise networks. */
 const REMEMBERED_MAX = 10_000;
+/** A network with more waiting connections loses its credit, or a new flood would tie with a bootstrap for seconds. */
+const MODEST_LANES_MAX = 12;
 /** The one client for all UDP queries, whose source addresses can be forged. */
 export const UDP_CLIENTS = "udp";
 /** That client stands for many networks, so it weighs as much as this part of the waiting ones. */
@@ -18,6 +20,8 @@ export class NetworkState<Lane extends FairUser> extends FairUser {
   readonly addresses = new FairQueue<AddressState<Lane>>();
   readonly usage: NetworkUsage;
   readonly isUdp: boolean;
+  /** The number of lanes that have waiting work. */
+  waitingLanes = 0;
 
   constructor(name: string, now: number) {
     super();
@@ -81,13 +85,17 @@ export class TurnOrder<Lane extends FairUser> {
 
   /** Does nothing if the lane is already waiting. */
   add(address: AddressState<Lane>, lane: Lane): void {
+    const { network } = address;
+    if (lane.heapIndex === -1) network.waitingLanes++;
     address.lanes.add(lane);
-    address.network.addresses.add(address);
-    this.#waiting.add(address.network);
+    network.addresses.add(address);
+    this.#waiting.add(network);
+    if (network.waitingLanes > MODEST_LANES_MAX) this.#waiting.dropCredit(network);
   }
 
   remove(address: AddressState<Lane>, lane: Lane): void {
     const { network } = address;
+    if (lane.heapIndex !== -1) network.waitingLanes--;
     address.lanes.remove(lane);
     if (address.lanes.size === 0) network.addresses.remove(address);
     if (network.addresses.size === 0) this.#waiting.remove(network);

@@ -218,6 +218,19 @@ test("a new network does the work of a whole bootstrap ahead of fifty busy netwo
   expect(log.lastIndexOf("new") - log.indexOf("new")).toBeLessThan(50);
 });
 
+test("networks that begin a flood do not share their credit with a bootstrap", async () => {
+  const log: string[] = [];
+  const ask = (ip: string, name: string): void =>
+    new Lane(ip).later(() => {
+      now += 5;
+      log.push(name);
+    });
+  for (let n = 0; n < 1000; n++) ask(`172.19.${n % 50}.1`, "flood");
+  for (let n = 0; n < 9; n++) ask("172.20.0.1", "new");
+  await idle();
+  expect(log.lastIndexOf("new")).toBeLessThan(50);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
