@@ -166,7 +166,7 @@ class Scheduler {
   }
 
   #stop(lane: Lane, now: number): void {
-    const ms = Math.min(now - this.#startedAt, CHARGE_MS_MAX);
+    const ms = this.#limitCharge(now - this.#startedAt);
     this.#running = undefined;
     this.#startedAt = now;
     this.#turnUsedMs += ms;
@@ -175,6 +175,15 @@ class Scheduler {
     this.#book(lane, now, ms);
     this.#overhead.record(client, ms);
     if (now - this.#overheadChargedAt >= TURN_MS) this.#chargeOverhead(now);
+  }
+
+  /**
+   * Every waiting network gets as much time as the payer before the payer's next turn. Beside 50 busy networks, one garbage
+   * collection would therefore stall a booting member for seconds. Work that fits into a turn is always charged in full.
+   */
+  #limitCharge(measuredMs: number): number {
+    const shareMs = CHARGE_MS_MAX / Math.max(1, this.#order.waitingNetworks);
+    return Math.min(measuredMs, Math.max(TURN_MS, shareMs));
   }
 
   #book(lane: Lane, now: number, ms: number): void {
@@ -191,7 +200,7 @@ class Scheduler {
     // While heavy clients rest, a light one would otherwise pay for their writes.
     const paysFirst = ({ usage }: Address): boolean => this.#rightOfWay.yields(usage, now);
     for (const [client, partMs] of this.#overhead.divide(hooks.eventLoopUtilization().active, paysFirst)) {
-      const ms = Math.min(partMs, CHARGE_MS_MAX);
+      const ms = this.#limitCharge(partMs);
       this.#order.charge(client, ms);
       this.#rightOfWay.caused(client.usage, now, ms);
       this.stats.usedMs += ms;

@@ -111,6 +111,24 @@ test("one pause of the process does not stall one of a client's 100 busy connect
   expect(log.indexOf(0, 1)).toBeLessThan(200);
 });
 
+test("one pause of the process does not put a network far behind 50 busy ones", async () => {
+  const log: string[] = [];
+  const enqueue = (lane: Lane, name: string, ms: number): void =>
+    lane.later(() => {
+      now += ms;
+      log.push(name);
+    });
+  const paused = new Lane(newAddress());
+  enqueue(paused, "paused", 80);
+  enqueue(paused, "next", 0);
+  for (let n = 0; n < 50; n++) {
+    const lane = new Lane(newAddress());
+    for (let piece = 0; piece < 40; piece++) enqueue(lane, "busy", 1);
+  }
+  await idle();
+  expect(log.indexOf("next")).toBeLessThan(300);
+});
+
 test("work outside the lanes runs between the turns of a backlog", async () => {
   const log: string[] = [];
   const done = new Lane(newAddress()).inSlices(steps(100, log));
