@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { http } from "../node-http.ts";
 import type { Account, Meter } from "./slow-client-budget.ts";
 
-/** Less unsent output is left for the next sweep to find. */
+/** Less unsent output is left for a sweep to find. */
 const URGENT_BYTES_MIN = 16_384;
 
 interface Counters {

@@ -24,6 +24,8 @@ export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 16 * MEBIBYTE, hardBy
 export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 36 * MEBIBYTE, hardBytes: 192 * MEBIBYTE };
 
 const SWEEP_MS = 250;
+/** A sweep measures about this many connections with a small debt, in rotation, because 10,000 would take 50 ms. */
+const SWEPT_SMALL_MAX = 1000;
 /**
  * A connection in debt is stalled when it transfers less than `PROGRESS_BYTES` in this many sweeps. Sweeps are counted
  * instead of time, because a blocked event loop is not the client's fault.
@@ -64,6 +66,7 @@ export class SlowClientBudget {
   readonly #warn: ReturnType<typeof throttledLog>;
   readonly #accounts = new Set<Account>();
   #bytes = 0;
+  #sweeps = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits: BudgetLimits, logger: Logger) {
@@ -116,10 +119,15 @@ export class SlowClientBudget {
     const stalled: Account[] = [];
     const overdue: Account[] = [];
     const crowdsOut = this.room.crowdsOut();
+    const stride = Math.ceil(this.#accounts.size / SWEPT_SMALL_MAX);
+    let position = this.#sweeps++;
     for (const account of this.#accounts) {
-      account.measure();
-      const sweeps = account.countIdleSweep(crowdsOut(account) ? CONTENDED_PROGRESS_SHARE : 0);
-      if (sweeps >= STALLED_SWEEPS) stalled.push(account);
+      const isDue = position++ % stride === 0;
+      if (isDue || account.bytes >= SMALL_BYTES) account.measure();
+      const isContended = account.bytes >= SMALL_BYTES && crowdsOut(account);
+      const sweeps = account.countIdleSweep(isContended ? CONTENDED_PROGRESS_SHARE : 0);
+      if (sweeps < STALLED_SWEEPS) continue;
+      stalled.push(account);
       if (sweeps >= (this.room.hasWaitersBeside(account) ? CONTENDED_SWEEPS : PATIENT_SWEEPS))
         overdue.push(account);
     }
@@ -170,7 +178,7 @@ function sortByRunningDebt(ordered: readonly Account[], level: ClientLevel): Acc
     .map(({ account }) => account);
 }
 
-/** Measures one part of a connection's debt. Every sweep reads it. */
+/** Measures one part of a connection's debt. The sweeps read it. */
 export interface Meter {
   /** Reads it now, which may close any connection. Call this where the debt can grow quickly. */
   update(): void;

@@ -61,6 +61,15 @@ test("bytes that have drained since they were measured close no connection", () 
   expect(closed([first, new Debtor("192.0.2.2", 70)])).toEqual([]);
 });
 
+test("a sweep measures only a part of 10,000 quiet connections, and reaches all of them in turn", () => {
+  const quiet = Array.from({ length: 10_000 }, () => new Debtor("192.0.2.1", 0));
+  for (const debtor of quiet) debtor.megabytes = 0.0001;
+  vi.advanceTimersToNextTimer();
+  expect(budget.bytes).toBeLessThanOrEqual(0.2 * MB);
+  vi.advanceTimersByTime(2500);
+  expect(budget.bytes).toBeCloseTo(MB);
+});
+
 test("above the soft limit, only stalled connections with large buffers are closed", () => {
   const busy = new Debtor("192.0.2.1", 50);
   const trickling = new Debtor("192.0.2.1", 3);
