@@ -189,7 +189,9 @@ export class Listener {
     connectionAccepted();
     // A socket has no owner while it waits for its turn. A `close` event follows every error.
     socket.on("error", ignore);
-    if (this.#options.admits?.(socket) === false) {
+    // A connection that was reset in the kernel's queue has no address, so it could not be charged to its client.
+    const isReset = socket.remoteAddress === undefined && !("path" in this.#options.address);
+    if (isReset || this.#options.admits?.(socket) === false) {
       socket.destroy();
       return;
     }

@@ -1,4 +1,5 @@
 /** A listener: what comes in, in which protocol, and what is kept out. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
@@ -501,4 +502,14 @@ test("a chunked body may have many short chunks, but not a flood of one-byte chu
   };
   expect(await post('{"create_request":{"key":"YQ=="}}')).toContain("200 OK");
   await expect(post("x")).rejects.toThrow("closed");
+});
+
+test("a connection that was reset before it was accepted counts against no limit", async () => {
+  const admits = vi.fn<() => boolean>(() => true);
+  const { port } = await open({ admits });
+  // This process accepts nothing until the child has ended.
+  const reset = `const socket = net.connect(${port}, "127.0.0.1", () => socket.resetAndDestroy())`;
+  execFileSync(process.execPath, ["-e", reset]);
+  expect((await fetch(`http://127.0.0.1:${port}`)).status).toBe(200);
+  expect(admits).toHaveBeenCalledOnce();
 });
