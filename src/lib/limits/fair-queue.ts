@@ -19,6 +19,8 @@ export class FairUser {
 
 export class FairQueue<T extends FairUser> {
   readonly #waiting = new Heap<T>((a, b) => ((a.usedMs ?? 0) - (b.usedMs ?? 0) || a.arrival - b.arrival) < 0);
+  /** The waiting users that have saved up time. Only kept with `trustsNewcomers`, where they all go before the others. */
+  readonly #withCredit = new Set<T>();
   /** The time that a user would have got if it had always been waiting. With `trustsNewcomers`, it follows the busy user that is last. */
   #clockMs = 0;
   #arrivals = 0;
@@ -43,22 +45,35 @@ export class FairQueue<T extends FairUser> {
     return this.#waiting.size;
   }
 
+  /** The number of waiting users that share the time now: those with credit, or all if none has any. */
+  get rivals(): number {
+    return this.#withCredit.size || this.size;
+  }
+
   /** Does nothing if the user is already waiting. */
   add(user: T): void {
     if (user.heapIndex !== -1) return;
     user.usedMs = this.#positionOf(user);
     user.arrival = this.#arrivals++;
+    if (this.#trustsNewcomers && user.usedMs < this.#clockMs) this.#withCredit.add(user);
     this.#waiting.set(user);
   }
 
   remove(user: T): void {
     this.#waiting.remove(user);
+    this.#withCredit.delete(user);
+  }
+
+  /** Lets every user save up this much more time, within its limit. Call it only while nobody waits. */
+  addCredit(ms: number): void {
+    this.#clockMs += ms;
   }
 
   /** Takes away the time that a waiting user has saved up. */
   dropCredit(user: T): void {
     if ((user.usedMs ?? 0) >= this.#clockMs) return;
     user.usedMs = this.#clockMs;
+    this.#withCredit.delete(user);
     this.#waiting.set(user);
   }
 
@@ -66,6 +81,7 @@ export class FairQueue<T extends FairUser> {
     const isWaiting = user.heapIndex !== -1;
     user.usedMs = this.#positionOf(user) + ms;
     if (isWaiting) this.#waiting.set(user);
+    if (user.usedMs >= this.#clockMs) this.#withCredit.delete(user);
     // Users that all began with full credit would keep it for ever if the clock advanced as fast as they do.
     if (this.#trustsNewcomers)
       this.#clockMs = Math.max(this.#clockMs, Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs));

@@ -10,9 +10,11 @@ import { NetworkUsage, Usage } from "./right-of-way.ts";
 const REMEMBERED_MAX = 10_000;
 /** A network with more waiting connections loses its credit, or a new flood would tie with a bootstrap for seconds. */
 const MODEST_LANES_MAX = 12;
+/** While nobody waits, networks save up this part of the time. A quiet service's regular users would otherwise have no credit. */
+const IDLE_CREDIT_PART = 1 / 500;
 /** The one client for all UDP queries, whose source addresses can be forged. */
 export const UDP_CLIENTS = "udp";
-/** That client stands for many networks, so it weighs as much as this part of the waiting ones. */
+/** That client stands for many networks, so it weighs as much as this part of those that it competes with. */
 const UDP_WEIGHT = 1 / 2;
 
 export class NetworkState<Lane extends FairUser> extends FairUser {
@@ -56,6 +58,7 @@ export class TurnOrder<Lane extends FairUser> {
   readonly #addresses = new Map<string, AddressState<Lane>>();
   readonly #clock: () => number;
   #forgetAtSize = REMEMBERED_MAX;
+  #idleSince = 0;
 
   constructor(clock: () => number) {
     this.#clock = clock;
@@ -86,6 +89,8 @@ export class TurnOrder<Lane extends FairUser> {
   /** Does nothing if the lane is already waiting. */
   add(address: AddressState<Lane>, lane: Lane): void {
     const { network } = address;
+    if (this.#waiting.size === 0)
+      this.#waiting.addCredit((this.#clock() - this.#idleSince) * IDLE_CREDIT_PART);
     if (lane.heapIndex === -1) network.waitingLanes++;
     address.lanes.add(lane);
     network.addresses.add(address);
@@ -99,12 +104,13 @@ export class TurnOrder<Lane extends FairUser> {
     address.lanes.remove(lane);
     if (address.lanes.size === 0) network.addresses.remove(address);
     if (network.addresses.size === 0) this.#waiting.remove(network);
+    if (this.#waiting.size === 0) this.#idleSince = this.#clock();
   }
 
   /** Charges an address and its network. */
   charge(address: AddressState<Lane>, ms: number): void {
     address.network.addresses.charge(address, ms);
-    const weight = address.network.isUdp ? Math.max(1, this.#waiting.size * UDP_WEIGHT) : 1;
+    const weight = address.network.isUdp ? Math.max(1, this.#waiting.rivals * UDP_WEIGHT) : 1;
     this.#waiting.charge(address.network, ms / weight);
   }
 

@@ -249,6 +249,47 @@ test("networks that begin a flood do not share their credit with a bootstrap", a
   expect(log.lastIndexOf("new")).toBeLessThan(50);
 });
 
+test("UDP queries that begin a flood do not hold back a bootstrap with their larger share", async () => {
+  const log: string[] = [];
+  const ask = (lane: Lane, name: string, count: number): void => {
+    for (let n = 0; n < count; n++)
+      lane.later(() => {
+        now += 1;
+        log.push(name);
+      });
+  };
+  // Busy networks advance the clock, so that the UDP queries have been idle for long.
+  ask(new Lane(newAddress()), "earlier", 400);
+  await idle();
+  log.length = 0;
+  for (let n = 0; n < 1000; n++) ask(new Lane(`172.21.${n % 50}.1`), "flood", 1);
+  ask(new Lane(UDP_CLIENTS), "udp", 500);
+  ask(new Lane(newAddress()), "new", 9);
+  await idle();
+  expect(log.lastIndexOf("new")).toBeLessThan(30);
+});
+
+test("the only user of a quiet service regains its credit, and does not wait behind 50 new networks", async () => {
+  const log: string[] = [];
+  const ask = (ip: string, name: string, count: number): void => {
+    const lane = new Lane(ip);
+    for (let n = 0; n < count; n++)
+      lane.later(() => {
+        now += 1;
+        log.push(name);
+      });
+  };
+  const regular = newAddress();
+  ask(regular, "earlier", 400);
+  await idle();
+  log.length = 0;
+  now += 300_000;
+  for (let n = 0; n < 50; n++) ask(`172.22.${n}.1`, "new", 20);
+  ask(regular, "regular", 1);
+  await idle();
+  expect(log.indexOf("regular")).toBeLessThanOrEqual(50);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
