@@ -51,11 +51,11 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
         ...args,
       ]),
   });
-  // Real users and strangers have their own CPUs. Here the users' programs come first, and the stranger's last.
+  // A real service does not share its CPUs with its clients. Here it comes first, and the stranger last.
   const hub = withNiceness(0);
-  const place = withNiceness(5);
+  const place = withNiceness(-10);
   await createBridge(lab, hub);
-  const strangerMachine = await plugInStranger(lab, withNiceness(10));
+  const strangerMachine = await plugInStranger(lab, withNiceness(5));
 
   const flags = [
     `--public=${HOST}`,

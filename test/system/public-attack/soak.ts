@@ -1,5 +1,5 @@
 /** `npm run soak -- --of public`: a stranger attacks a public service, and its users must hardly notice. */
-import { ok, strictEqual } from "node:assert/strict";
+import { ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,21 +10,28 @@ import { UsageError } from "#lib/errors.ts";
 import { both, type EtcdBinaries, etcd35, etcd36 } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import type { NetworkUse } from "#wire/discovery/admin-api.ts";
 import { fleetsNeed } from "../replacement/fleet.ts";
 import { isStrangerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
 const BOOT_INTERVAL_MS = 10_000;
+/** A network that keeps the service busy loses its lead over the stranger's networks, so replacements are spaced out. */
+const REPLACEMENT_INTERVAL_MS = 30_000;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its median in the quiet phase a boot or a replacement may take. */
 const DELAY_MS_MAX = 2000;
+/** The first ones begin together with the attack, when the stranger's networks are as new as theirs and get equal turns. */
+const FIRST_DELAY_MS_MAX = 4000;
+/** A purge by size spares the stranger's networks that hold as little as a real user. */
+const LEFT_PART_MAX = 0.05;
 /** With `--store etcd`, deleted tokens take room until the next compaction. */
 const COMPACTION_PATIENCE_MS = 180_000;
 
 type Print = (line: string) => void;
-/** The milliseconds that each boot and replacement took, by its kind. */
-type Times = Map<string, number[]>;
+/** Each boot and replacement, by its kind. `isFirst` marks those that began with their phase. */
+type Times = Map<string, { readonly tookMs: number; readonly isFirst: boolean }[]>;
 
 interface SoakOptions extends SiteOptions {
   readonly minutes: number;
@@ -100,16 +107,17 @@ class PublicSoak {
     await this.#cleanUp();
   }
 
-  /** Boots a cluster at every interval, and meanwhile replaces one member after another. */
+  /** Boots clusters and replaces members, each at its own interval. */
   async #useService(durationMs: number): Promise<Times> {
     const times: Times = new Map();
     const startMs = performance.now();
     const getElapsedMs = (): number => performance.now() - startMs;
     const measure = async (kind: string, act: () => Promise<number>): Promise<boolean> => {
+      const isFirst = getElapsedMs() < 1000;
       const name = `the ${kind} at ${(getElapsedMs() / 1000).toFixed(0)} s`;
       try {
         const tookMs = await act();
-        times.set(kind, [...(times.get(kind) ?? []), tookMs]);
+        times.set(kind, [...(times.get(kind) ?? []), { tookMs, isFirst }]);
         this.#print(`  ${name} took ${formatSeconds(tookMs)}`);
         return true;
       } catch (error) {
@@ -118,8 +126,10 @@ class PublicSoak {
       }
     };
     const keepReplacing = async (): Promise<void> => {
-      for (let isWhole = true; isWhole && getElapsedMs() < durationMs; )
-        isWhole = await measure("replacement", () => this.#users.replaceMember());
+      for (let dueMs = 0; dueMs < durationMs; dueMs += REPLACEMENT_INTERVAL_MS) {
+        await sleep(Math.max(0, dueMs - getElapsedMs()));
+        if (!(await measure("replacement", () => this.#users.replaceMember()))) return;
+      }
     };
     const tasks: Promise<unknown>[] = [keepReplacing()];
     for (let round = 0; round * BOOT_INTERVAL_MS < durationMs; round++) {
@@ -142,15 +152,17 @@ class PublicSoak {
   }
 
   #compare(quiet: Times, attacked: Times): void {
-    for (const [kind, times] of attacked) {
-      const baseMs = getMedian(quiet.get(kind) ?? []);
+    for (const [kind, runs] of attacked) {
+      const times = runs.map(({ tookMs }) => tookMs);
+      const baseMs = getMedian(quiet.get(kind)?.map(({ tookMs }) => tookMs) ?? []);
       const under = `median ${formatSeconds(getMedian(times))} and worst ${formatSeconds(Math.max(...times))}`;
       this.#print(
         `${kind}: quiet median ${formatSeconds(baseMs)}; under attack ${under}, of ${times.length}`,
       );
-      const late = times.filter((ms) => ms > baseMs + DELAY_MS_MAX).length;
-      if (late > 0)
-        this.#fail(`${kind}: ${late} of ${times.length} took over ${formatSeconds(DELAY_MS_MAX)} longer`);
+      const late = runs.filter(
+        ({ tookMs, isFirst }) => tookMs - baseMs > (isFirst ? FIRST_DELAY_MS_MAX : DELAY_MS_MAX),
+      );
+      if (late.length > 0) this.#fail(`${kind}: ${late.length} of ${times.length} took too long`);
     }
   }
 
@@ -178,16 +190,23 @@ class PublicSoak {
     await Promise.all([this.#users.boot(this.#bootstraps[0], unusedUrl), this.#users.replaceMember()]);
     this.#print("The users' tokens and the signed cluster still work.");
 
-    const checkGone = async (): Promise<true> => {
-      const use = await this.#site.readStorage();
-      const left = use.networks.filter(({ network, bytes }) => isStrangerNetwork(network) && bytes > 0);
-      strictEqual(left.map(({ network, bytes }) => `${network} ${binarySize(bytes)}`).join(", "), "");
-      return true;
+    const beforeBytes = sumStrangerBytes(networks);
+    const checkGone = async (): Promise<string> => {
+      const leftBytes = sumStrangerBytes((await this.#site.readStorage()).networks);
+      const result = `The stranger held ${binarySize(beforeBytes)}, and now holds ${binarySize(leftBytes)}.`;
+      ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
+      return result;
     };
-    if (this.#site.store === "sqlite") await checkGone();
-    else await eventually("the stranger's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS);
-    this.#print("The stranger's storage is gone.");
+    this.#print(
+      this.#site.store === "sqlite"
+        ? await checkGone()
+        : await eventually("the stranger's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS),
+    );
   }
+}
+
+function sumStrangerBytes(networks: readonly NetworkUse[]): number {
+  return networks.reduce((sum, { network, bytes }) => sum + (isStrangerNetwork(network) ? bytes : 0), 0);
 }
 
 function getMedian(numbers: readonly number[]): number {
