@@ -22,6 +22,12 @@ export class Heap<T extends HeapItem> {
     return this.#items[0];
   }
 
+  /** The item that would be on top without the top one. */
+  get second(): T | undefined {
+    const [, left, right] = this.#items;
+    return left !== undefined && right !== undefined && this.#isBefore(right, left) ? right : left;
+  }
+
   /** Replaces the contents in O(n), and takes ownership of the array. */
   rebuild(items: T[]): void {
     this.clear();

@@ -41,6 +41,11 @@ export class FairQueue<T extends FairUser> {
     return this.#waiting.top;
   }
 
+  /** The waiting user that comes after `next`. */
+  get second(): T | undefined {
+    return this.#waiting.second;
+  }
+
   get size(): number {
     return this.#waiting.size;
   }

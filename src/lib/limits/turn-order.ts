@@ -64,9 +64,15 @@ export class TurnOrder<Lane extends FairUser> {
     this.#clock = clock;
   }
 
-  /** The address whose turn is next. */
+  /**
+   * The address whose turn is next. A heavy client's credit does not hold back a single light one. Among more networks
+   * the order is strict, because many light ones could starve a heavy one.
+   */
   get next(): AddressState<Lane> | undefined {
-    return this.#waiting.next?.addresses.next;
+    const first = this.#waiting.next?.addresses.next;
+    if (this.#waiting.size !== 2 || first?.usage.isHeavy !== true) return first;
+    const other = this.#waiting.second?.addresses.next;
+    return other?.usage.isHeavy === false ? other : first;
   }
 
   get waitingNetworks(): number {

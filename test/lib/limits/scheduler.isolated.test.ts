@@ -290,6 +290,24 @@ test("the only user of a quiet service regains its credit, and does not wait beh
   expect(log.indexOf("regular")).toBeLessThanOrEqual(50);
 });
 
+test("a light client without credit goes ahead of a heavy client with credit", async () => {
+  const regular = new Lane(newAddress());
+  const served: number[] = [];
+  for (let n = 0; n < 60; n++) {
+    regular.later(() => (now += 5));
+    await idle();
+  }
+  let heavyPieces = 0;
+  const heavy = new Lane(newAddress());
+  for (let n = 0; n < 150; n++)
+    heavy.later(() => {
+      now += 1;
+      if (++heavyPieces === 36) regular.later(() => served.push(heavyPieces));
+    });
+  while (served.length === 0) await nextTurn();
+  expect(served[0]).toBeLessThan(40);
+});
+
 test("a lane pays for the continuations of its promises", async () => {
   const before = schedulerStats.usedMs;
   await new Lane(newAddress()).nextTurn();
