@@ -22,16 +22,14 @@ const REPLACEMENT_INTERVAL_MS = 30_000;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its median in the quiet phase a boot or a replacement may take. */
 const DELAY_MS_MAX = 2000;
-/** The first ones begin together with the attack, when the stranger's networks are as new as theirs and get equal turns. */
-const FIRST_DELAY_MS_MAX = 4000;
 /** A purge by size spares the stranger's networks that hold as little as a real user. */
 const LEFT_PART_MAX = 0.05;
 /** With `--store etcd`, deleted tokens take room until the next compaction. */
 const COMPACTION_PATIENCE_MS = 180_000;
 
 type Print = (line: string) => void;
-/** Each boot and replacement, by its kind. `isFirst` marks those that began with their phase. */
-type Times = Map<string, { readonly tookMs: number; readonly isFirst: boolean }[]>;
+/** The milliseconds that each boot and replacement took, by its kind. */
+type Times = Map<string, number[]>;
 
 interface SoakOptions extends SiteOptions {
   readonly minutes: number;
@@ -113,11 +111,10 @@ class PublicSoak {
     const startMs = performance.now();
     const getElapsedMs = (): number => performance.now() - startMs;
     const measure = async (kind: string, act: () => Promise<number>): Promise<boolean> => {
-      const isFirst = getElapsedMs() < 1000;
       const name = `the ${kind} at ${(getElapsedMs() / 1000).toFixed(0)} s`;
       try {
         const tookMs = await act();
-        times.set(kind, [...(times.get(kind) ?? []), { tookMs, isFirst }]);
+        times.set(kind, [...(times.get(kind) ?? []), tookMs]);
         this.#print(`  ${name} took ${formatSeconds(tookMs)}`);
         return true;
       } catch (error) {
@@ -152,17 +149,15 @@ class PublicSoak {
   }
 
   #compare(quiet: Times, attacked: Times): void {
-    for (const [kind, runs] of attacked) {
-      const times = runs.map(({ tookMs }) => tookMs);
-      const baseMs = getMedian(quiet.get(kind)?.map(({ tookMs }) => tookMs) ?? []);
+    for (const [kind, times] of attacked) {
+      const baseMs = getMedian(quiet.get(kind) ?? []);
       const under = `median ${formatSeconds(getMedian(times))} and worst ${formatSeconds(Math.max(...times))}`;
       this.#print(
         `${kind}: quiet median ${formatSeconds(baseMs)}; under attack ${under}, of ${times.length}`,
       );
-      const late = runs.filter(
-        ({ tookMs, isFirst }) => tookMs - baseMs > (isFirst ? FIRST_DELAY_MS_MAX : DELAY_MS_MAX),
-      );
-      if (late.length > 0) this.#fail(`${kind}: ${late.length} of ${times.length} took too long`);
+      const late = times.filter((ms) => ms > baseMs + DELAY_MS_MAX).length;
+      if (late > 0)
+        this.#fail(`${kind}: ${late} of ${times.length} took over ${formatSeconds(DELAY_MS_MAX)} longer`);
     }
   }
 
