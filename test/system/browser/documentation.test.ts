@@ -99,7 +99,9 @@ test("a Copy button takes a session's commands without prompts and output, and a
   expect(await copy("apt-get install")).toMatch(
     /^apt-get install .*\nprintf .*\nsystemctl enable .*discovery$/,
   );
-  expect(await copy("runuser")).toContain("registry.db &&\n  rm -f registry.db-wal\nsystemctl start");
+  expect(await copy("runuser")).toContain(
+    "registry.db &&\n  rm -f discovery/registry.db-wal\nsystemctl enable",
+  );
   expect(await copy("IN NS")).toMatch(/^d\.discovery\.example\.com\. IN NS \S+\n?$/);
 });
 
