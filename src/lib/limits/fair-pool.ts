@@ -7,7 +7,7 @@ import { identifyClient } from "./client.ts";
 
 interface Holder {
   readonly name: string;
-  /** Of two holders with the same count, the earlier one gives way, so a new network always gets room. */
+  /** If two holders have the same count, the earlier one gives way, so a new network always gets room. */
   readonly arrival: number;
   count: number;
   heapIndex: number;

@@ -183,14 +183,14 @@ function membersOf({ cluster, now }: ClusterView): Markup {
   const shown = sortByName(fitting(votersOf(cluster), rowTextOf));
   const missing = cluster.size - Math.min(cluster.members.length, cluster.size);
   const empty = Math.min(missing, ROWS_MAX - shown.length);
-  return html`<ol class="members">${shown.map((member) => rowOf(member, now))}${Array.from(
+  return html`<ol class="members">${shown.map((member) => renderRow(member, now))}${Array.from(
     { length: empty },
     () =>
       html`<li class="missing"><span class="vacant">Not registered yet</span>${badge("pending", "Waiting")}</li>`,
   )}</ol>${more(cluster.size - shown.length - empty)}`;
 }
 
-function rowOf(member: Member, now: number, state = badge("good", "Registered")): Markup {
+function renderRow(member: Member, now: number, state = badge("good", "Registered")): Markup {
   const identity = html`<b>${member.name}</b><span class="url">${urlsOf(member)}</span>`;
   return hasRegistered(member)
     ? html`<li class="here">${identity}<span class="when">${agoText(member.registeredAt, now)}</span>${state}</li>`
@@ -206,7 +206,7 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
   if (extras.length === 0) return undefined;
   const shown = fitting(extras, rowTextOf);
   return html`<p class="hint">These machines run as proxies or have exited. Check their logs.</p>
-<ol class="members">${shown.map((member) => rowOf(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
+<ol class="members">${shown.map((member) => renderRow(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
 }
 
 function refusalsOf({ cluster, now }: ClusterView, isComplete: boolean): Markup | "" {
