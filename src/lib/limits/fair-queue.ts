@@ -87,7 +87,7 @@ export class FairQueue<T extends FairUser> {
     user.usedMs = this.#positionOf(user) + ms;
     if (isWaiting) this.#waiting.set(user);
     if (user.usedMs >= this.#clockMs) this.#withCredit.delete(user);
-    // Users that all began with full credit would keep it for ever if the clock advanced as fast as they do.
+    // Users that all began with full credit would keep it forever if the clock advanced as fast as they do.
     if (this.#trustsNewcomers)
       this.#clockMs = Math.max(this.#clockMs, Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs));
     else this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));

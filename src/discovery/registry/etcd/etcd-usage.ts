@@ -130,7 +130,9 @@ export class EtcdUsage extends Usage {
       if (!this.#isCompacted) this.#warnOfHistory(revision);
     } catch (error) {
       if (!(error instanceof EtcdError && error.is("compacted"))) return;
-      [this.#older, this.#newer, this.#olderUntil] = [this.#newer, new ClientTally(), revision];
+      this.#older = this.#newer;
+      this.#newer = new ClientTally();
+      this.#olderUntil = revision;
       this.#isCompacted = true;
     }
   }
