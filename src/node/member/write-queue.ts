@@ -30,6 +30,8 @@ export class WriteQueue {
   readonly #listener: WriteListener;
   /** Writes that wait for a received snapshot. Undefined unless one is being stored. */
   #blocked: DiskWrite[] | undefined = undefined;
+  /** The newest received snapshot. `stored` resolves when it is installed. */
+  #received = { index: 0, stored: Promise.resolve() };
   readonly #inFlight = new Set<Promise<void>>();
   #hasFailed = false;
 
@@ -44,7 +46,11 @@ export class WriteQueue {
   write(write: DiskWrite, isAlone = false): void {
     if (this.#blocked !== undefined) this.#blocked.push(write);
     else if (write.snapshot === undefined) this.#append(write, isAlone);
-    else this.#run(this.#install(write, write.snapshot));
+    else {
+      const stored = this.#install(write, write.snapshot);
+      this.#received = { index: write.snapshot.index, stored };
+      this.#run(stored);
+    }
   }
 
   /** Saves a local snapshot. @param durable Resolves when the v3 database is durable up to the snapshot's index. */
@@ -100,8 +106,14 @@ export class WriteQueue {
     const start = performance.now();
     await this.#folder.save(snapshot);
     const seconds = (performance.now() - start) / 1000;
-    await this.#wal.mark(snapshot);
-    this.#folder.markRecorded(index);
+    if (index < this.#received.index) {
+      // A received snapshot has overtaken this one. etcd 3.7 starts from the last mark in the log, so an older mark must
+      // not follow it. The log before it may be released only when the received snapshot can replace it.
+      await this.#received.stored;
+    } else {
+      await this.#wal.mark(snapshot);
+      this.#folder.markRecorded(index);
+    }
     if (!this.#hasFailed) this.#listener.saved(snapshot, seconds);
   }
 

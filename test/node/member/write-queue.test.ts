@@ -148,6 +148,28 @@ describe("a local snapshot", () => {
     ]);
   });
 
+  test("gets no WAL mark after that of a received snapshot, and releases nothing before that one is stored", async () => {
+    const bench = new Bench();
+    const durable = Promise.withResolvers<void>();
+    bench.disk.saveSnapshot(snapshotAt(5), durable.promise);
+    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    await bench.finish();
+    durable.resolve();
+    await new Promise(setImmediate);
+    while (bench.steps.length > 0) await bench.finish();
+    expect(bench.log).toEqual([
+      "save 9",
+      "mark 9",
+      "save 5",
+      "append 9 sync",
+      "release 9",
+      "installDatabase 9",
+      "recorded 9",
+      "written 9 with its database",
+      "saved 5",
+    ]);
+  });
+
   test("is not saved if the database cannot be made durable", async () => {
     const bench = new Bench();
     bench.disk.saveSnapshot(snapshotAt(5), Promise.reject(new Error("disk full")));

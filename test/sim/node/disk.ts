@@ -46,6 +46,8 @@ export class NodeDisk {
   #encoder = new RecordEncoder(0);
   #hardState: HardState = EMPTY_HARD_STATE;
   #lastIndex = 0;
+  /** The index of the newest snapshot that was marked since the last start. */
+  #markedIndex = 0;
   readonly #snapshots = new Map<string, Snapshot>();
   /** The durable part of the v3 database. */
   database = new MemoryBackend();
@@ -84,7 +86,10 @@ export class NodeDisk {
     this.sync();
   }
 
+  /** Like the node's `WriteQueue`, it leaves out a local snapshot that a received one has overtaken. */
   mark(mark: SnapshotMark): void {
+    if (mark.index < this.#markedIndex) return;
+    this.#markedIndex = mark.index;
     this.#encoder.mark(mark);
     this.#lastIndex = Math.max(this.#lastIndex, mark.index);
     this.#flush();
@@ -113,8 +118,9 @@ export class NodeDisk {
       this.#segments.shift();
       this.#released--;
     }
-    const kept = [...this.#snapshots.keys()];
-    for (const key of kept.slice(0, -keep)) this.#snapshots.delete(key);
+    const recorded = [...this.#snapshots].filter(([, snapshot]) => snapshot.index <= index);
+    const oldestFirst = recorded.toSorted(([, a], [, b]) => a.index - b.index);
+    for (const [key] of oldestFirst.slice(0, -keep)) this.#snapshots.delete(key);
   }
 
   /** Crashes the process. With `losesPower`, unsynced sectors are lost at random. */
@@ -159,6 +165,7 @@ export class NodeDisk {
     last.synced = end.offset;
     this.#encoder = new RecordEncoder(end.crc);
     this.#hardState = contents.hardState;
+    this.#markedIndex = start.index;
     this.#lastIndex = contents.entries.at(-1)?.index ?? start.index;
     // The node crashed before it installed the received database.
     const received = this.received.get(start.index);
