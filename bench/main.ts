@@ -12,13 +12,14 @@ import { findProgram, outputOf, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
 import { progress, type Run } from "./run.ts";
 import { saveOverview, saveSubject } from "./save.ts";
-import { measureBoot } from "./subjects/boot.ts";
+import { measureBootstraps } from "./subjects/bootstrap.ts";
 import { measureDns } from "./subjects/dns.ts";
+import { measureEtcdStart } from "./subjects/etcd-start.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
 import { measureNewOverEtcd, measureWakeOverEtcd } from "./subjects/front-ends.ts";
 import { measureGrpc } from "./subjects/grpc.ts";
 import { measureKubernetes } from "./subjects/kubernetes.ts";
-import { measureNew } from "./subjects/new.ts";
+import { measureNew, measureNewOnAllCores } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureOverload } from "./subjects/overload.ts";
 import { measureTokens } from "./subjects/tokens.ts";
@@ -37,14 +38,25 @@ interface Subject {
 
 /** Selecting `new` also selects its part `new/etcd`. */
 const SUBJECTS: Readonly<Record<string, Subject>> = {
+  bootstrap: { heading: "Whole bootstraps", measure: (run) => measureBootstraps(run, "sqlite") },
+  "bootstrap/etcd": {
+    heading: "Whole bootstraps, with the registry in etcd",
+    measure: (run) => measureBootstraps(run, "etcd"),
+  },
   new: { heading: "New tokens", measure: measureNew, load: "wrk" },
+  "new/all-cores": {
+    heading: "New tokens, on all cores",
+    measure: measureNewOnAllCores,
+    load: "wrk",
+    needsAllCores: true,
+  },
   "new/etcd": { heading: "New tokens, with the registry in etcd", measure: measureNewOverEtcd, load: "wrk" },
   wake: { heading: "Registrations", measure: measureWake },
   "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
-  boot: { heading: "Bootstrap of three etcd members", measure: measureBoot },
+  "etcd-start": { heading: "The start of three real etcd members", measure: measureEtcdStart },
   footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },
   node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
   grpc: { heading: "The gRPC transport alone", measure: measureGrpc, load: "h2load" },
@@ -63,7 +75,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: new (tokens), wake (registration and long poll), new/etcd and wake/etcd (only their part with --store etcd), tokens and waiters (growth), dns, boot (three etcd), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
+      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
       {
         placeholder: "SUBJECT",
         each: subject,
@@ -156,7 +168,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const conditions = [
     `load     ${wrkVersion()}, ${dnsperfVersion()}, ${h2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
-      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload uses all cores"
+      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; new/all-cores and overload use all cores"
       : "cores    not pinned: servers and load share all cores",
   ];
   process.stdout.write(

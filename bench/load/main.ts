@@ -1,7 +1,8 @@
 /**
- * The v3 load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
+ * The load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
  */
 import { EnvironmentError } from "#lib/errors.ts";
+import { bootstraps } from "./bootstraps.ts";
 import { fillObjects, kubernetes } from "./kubernetes.ts";
 import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
 import { compact, fill, keepAlive, type Load, type Method, unary, watch } from "./work.ts";
@@ -21,6 +22,7 @@ const LOADS = {
   watchBesideJson: (load: ReadLoad) => watchBesideReads("json", load),
   fillObjects,
   kubernetes,
+  bootstraps,
 };
 
 export type Loads = typeof LOADS;

@@ -11,12 +11,8 @@ import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { checkAnswers, publish, queries } from "../zone.ts";
 
-/** The target ratio over each server. */
-const AIMS: Readonly<Record<keyof typeof DNS_PEERS, number | undefined>> = {
-  dnsmasq: 0.7,
-  bind: undefined,
-  knot: undefined,
-};
+/** The target ratio over dnsmasq, for one cluster. dnsmasq is no yardstick for a large zone, which slows it down. */
+const AIM = 0.7;
 
 interface Contender {
   readonly name: string;
@@ -47,7 +43,7 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
       continue;
     }
     const { port, pid } = await startDnsPeer(run, peer, zone, `dns-${clusters}-${key}`);
-    const aim = AIMS[key as keyof typeof DNS_PEERS];
+    const aim = key === "dnsmasq" && clusters === 1 ? AIM : undefined;
     contenders.push({ name: `${key} ${peer.version()}`, port, pids: [pid], aim });
   }
   for (const { name, port } of contenders) await checkAnswers(port, zone, name);

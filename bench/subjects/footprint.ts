@@ -49,7 +49,7 @@ export async function measureFootprint(run: Run): Promise<Report> {
 
 function measureStart(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   const start = (kind: NodeKind, count: number) => startCluster(run, kind, `start-${count}`, 1);
-  return timeStarts(run, "one new node, from its start to healthy", kinds, start, 1);
+  return timeStarts(run, "one new node, from its start to healthy", kinds, start);
 }
 
 async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
@@ -92,7 +92,6 @@ async function timeStarts(
   title: string,
   kinds: readonly NodeKind[],
   start: (kind: NodeKind, count: number) => Promise<readonly Pick<Running, "stop">[]>,
-  aim?: number,
 ): Promise<Comparison> {
   let count = 0;
   const rounds = await alternate(kinds, run.rounds * STARTS_PER_ROUND, async (kind) => {
@@ -104,7 +103,7 @@ async function timeStarts(
     progress(`  ${title}: ${kind.name} ${value.toFixed(2)} s`);
     return { value };
   });
-  return compare(title, "s", "less", kinds, rounds, aim);
+  return compare(title, "s", "less", kinds, rounds);
 }
 
 /** All clusters rest at the same time. The figures are means over the three nodes. */

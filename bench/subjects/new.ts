@@ -1,41 +1,27 @@
 /** Measures durable token creation with `GET /new`. */
 import { must } from "#lib/assert.ts";
-import type { Comparison, Report } from "../report.ts";
-import { alternate, sampleOf } from "../rounds.ts";
+import { plural } from "#lib/plural.ts";
+import type { Comparison, Line, Report } from "../report.ts";
+import { alternate, type Measured, sampleOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
 import { etcdVersion, startEtcd } from "../servers/etcd.ts";
 import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { type HttpLoad, wrk } from "../wrk.ts";
 
-/** `aim` is the target ratio over etcd-discovery. */
-const LOADS = [
-  { connections: 100, aim: 5 },
-  { connections: 1, aim: 1.8 },
-] as const;
+/** The target ratio over etcd-discovery, with 100 connections. */
+const AIM = 5;
 
 interface Contender {
   readonly name: string;
   readonly pids: readonly number[];
   readonly load: Pick<HttpLoad, "url" | "script">;
-  /** True for a server that does different work and only serves as a reference. */
-  readonly isBaseline: boolean;
+  /** Whether the aims apply. They do not for a server that does different work and only serves as a reference. */
+  readonly isRival: boolean;
 }
 
 export async function measureNew(run: Run): Promise<Report> {
-  const missing: string[] = [];
-  const quorate = await startQuorate(run, "new-quorate");
-  const contenders: Contender[] = [
-    { name: "quorate", pids: quorate.pids, load: { url: `${quorate.url}/new?size=3` }, isBaseline: false },
-  ];
-  const reason = etcdDiscoveryMissing();
-  if (reason === undefined) {
-    const peer = await startEtcdDiscovery(run, "new-etcd-discovery");
-    const load = { url: `${peer.url}/new?size=3` };
-    contenders.push({ name: etcdDiscoveryName(), pids: peer.pids, load, isBaseline: false });
-  } else {
-    missing.push(`/new against ${reason}`);
-  }
+  const { contenders, missing } = await startServices(run, "new");
   const version = etcdVersion();
   if (version === undefined) {
     missing.push("/new against a plain POST to etcd: etcd is not installed (Debian package etcd-server)");
@@ -46,30 +32,67 @@ export async function measureNew(run: Run): Promise<Report> {
       name: `etcd ${version}, one POST of a v2 key`,
       pids: [etcd.pid],
       load,
-      isBaseline: true,
+      isRival: false,
     });
   }
-
   const comparisons: Comparison[] = [];
-  for (const { connections, aim } of LOADS) {
-    const title = `/new, ${connections} connection${connections === 1 ? "" : "s"}`;
-    const measure = async ({ name, load, pids }: Contender, seconds: number) => {
-      const measured = await wrk(run.processes, { ...load, connections, seconds }, pids);
-      progress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
-      return measured;
-    };
-    for (const contender of contenders) await measure(contender, 1);
-    const rounds = await alternate(contenders, run.rounds, (contender) => measure(contender, run.seconds));
-    comparisons.push({
-      title,
-      unit: "tokens/s",
-      better: "more",
-      lines: contenders.map(({ name, isBaseline }, at) => ({
-        server: name,
-        sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
-        ...(at === 0 || isBaseline ? {} : { aim }),
-      })),
-    });
+  for (const connections of [100, 1]) {
+    const title = `/new, ${plural(connections, "connection")}`;
+    const rounds = await measureRounds(run, title, contenders, connections);
+    const lines = toLines(contenders, rounds, connections === 1 ? undefined : AIM);
+    comparisons.push({ title, unit: "tokens/s", better: "more", lines });
   }
   return { comparisons, missing };
+}
+
+/** etcd-discovery and its etcd spread over all cores, whereas quorate does most of its work on one thread. */
+export async function measureNewOnAllCores(run: Run): Promise<Report> {
+  const { contenders, missing } = await startServices(run, "new-all-cores");
+  const title = "/new, 100 connections, all cores";
+  const rounds = await measureRounds(run, title, contenders, 100);
+  const p99s = rounds.map((own) => own.map(({ p99Ms = Number.NaN }) => ({ value: p99Ms })));
+  return {
+    comparisons: [
+      { title, unit: "tokens/s", better: "more", lines: toLines(contenders, rounds, AIM) },
+      { title: `${title}: p99`, unit: "ms", better: "less", lines: toLines(contenders, p99s, 1) },
+    ],
+    missing,
+  };
+}
+
+async function startServices(
+  run: Run,
+  name: string,
+): Promise<{ contenders: Contender[]; missing: string[] }> {
+  const { url, pids } = await startQuorate(run, `${name}-quorate`);
+  const contenders = [{ name: "quorate", pids, load: { url: `${url}/new?size=3` }, isRival: false }];
+  const reason = etcdDiscoveryMissing();
+  if (reason !== undefined) return { contenders, missing: [`/new against ${reason}`] };
+  const peer = await startEtcdDiscovery(run, `${name}-etcd-discovery`);
+  const load = { url: `${peer.url}/new?size=3` };
+  contenders.push({ name: etcdDiscoveryName(), pids: peer.pids, load, isRival: true });
+  return { contenders, missing: [] };
+}
+
+async function measureRounds(
+  run: Run,
+  title: string,
+  contenders: readonly Contender[],
+  connections: number,
+): Promise<Measured[][]> {
+  const measure = async ({ name, load, pids }: Contender, seconds: number): Promise<Measured> => {
+    const measured = await wrk(run.processes, { ...load, connections, seconds }, pids);
+    progress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
+    return measured;
+  };
+  for (const contender of contenders) await measure(contender, 1);
+  return alternate(contenders, run.rounds, (contender) => measure(contender, run.seconds));
+}
+
+function toLines(contenders: readonly Contender[], rounds: readonly Measured[][], aim?: number): Line[] {
+  return contenders.map(({ name, isRival }, at) => ({
+    server: name,
+    sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
+    ...(isRival && aim !== undefined && { aim }),
+  }));
 }

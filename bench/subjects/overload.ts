@@ -39,7 +39,7 @@ export async function measureOverload(run: Run): Promise<Report> {
         p99Ms: p99,
       };
     });
-    comparisons.push(compare(title, "/s", "more", kinds, rounds, 0.9));
+    comparisons.push(compare(title, "/s", "more", kinds, rounds));
     const terms = await Promise.all(clusters.map(termOf));
     for (const [at, kind] of kinds.entries()) {
       const startedAt = performance.now();

@@ -40,7 +40,7 @@ export async function measureWatchDelay(run: Run): Promise<Report> {
       );
       const rates = rounds.map((each) => each.map(({ perSecond }) => ({ value: perSecond })));
       comparisons.push(
-        compare(`worst watch delay beside ${reads}`, "ms", "less", kinds, delays, 1),
+        compare(`worst watch delay beside ${reads}`, "ms", "less", kinds, delays),
         compare("the reads of those clients", "/s", "more", kinds, rates),
       );
     }

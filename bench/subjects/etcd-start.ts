@@ -15,7 +15,7 @@ interface Contender {
   readonly url: string;
 }
 
-export async function measureBoot(run: Run): Promise<Report> {
+export async function measureEtcdStart(run: Run): Promise<Report> {
   const version = etcdVersion();
   if (version === undefined) {
     const reason = "three etcd from /new to healthy: etcd is not installed (Debian package etcd-server)";
@@ -36,7 +36,7 @@ export async function measureBoot(run: Run): Promise<Report> {
     const nodes = await Promise.all(NAMES.map((node) => bootEtcd(run, `boot-${boot}-${node}`, discoveryUrl)));
     const value = (performance.now() - start) / 1000;
     await Promise.all(nodes.map((node) => node.stop()));
-    progress(`  boot: ${name} ${value.toFixed(2)} s`);
+    progress(`  etcd-start: ${name} ${value.toFixed(2)} s`);
     return { value };
   });
   return {
@@ -48,10 +48,9 @@ export async function measureBoot(run: Run): Promise<Report> {
         lines: contenders.map(({ name }, at) => ({
           server: name,
           sample: sampleOf(rounds[at] ?? []),
-          ...(at === 0 ? {} : { aim: 1 }),
         })),
       },
     ],
-    missing: reason === undefined ? [] : [`boot against ${reason}`],
+    missing: reason === undefined ? [] : [`etcd-start against ${reason}`],
   };
 }

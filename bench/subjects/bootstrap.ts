@@ -1,0 +1,88 @@
+/** Measures whole bootstraps a second, with the simulated members of load/bootstraps.ts. */
+import { runLoad } from "../load/run-load.ts";
+import { cpuSeconds } from "../processes.ts";
+import type { Report } from "../report.ts";
+import { alternate, medianOf, sampleOf } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import { startEtcd } from "../servers/etcd.ts";
+import {
+  etcdDiscoveryMissing,
+  etcdDiscoveryName,
+  startEtcdDiscoveryOver,
+} from "../servers/etcd-discovery.ts";
+import { startQuorate } from "../servers/quorate.ts";
+
+/** The target ratios over etcd-discovery. */
+const AIMS = { sqlite: 4, etcd: 1.5 } as const;
+/** Each bootstrap has up to three connections, so this is about the 100 connections of the other subjects. */
+const CONCURRENCY = 32;
+/** A load generator that needs more of its core may be what limits the rate. */
+const LOAD_SHARE_MAX = 0.9;
+
+interface Contender {
+  readonly name: string;
+  readonly url: string;
+  readonly pids: readonly number[];
+  readonly etcdPids: readonly number[];
+}
+
+export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Promise<Report> {
+  const reason = etcdDiscoveryMissing();
+  if (reason !== undefined) return { comparisons: [], missing: [`whole bootstraps against ${reason}`] };
+  const contenders = await startContenders(run, store);
+  for (const contender of contenders) await measure(run, contender);
+  const rounds = await alternate(contenders, run.rounds, (contender) => measure(run, contender));
+
+  const title = `whole bootstraps, ${CONCURRENCY} at once, --store ${store}`;
+  const lines = contenders.map(({ name }, at) => ({
+    server: name,
+    sample: sampleOf(rounds[at] ?? []),
+    ...(at === 0 ? {} : { aim: AIMS[store] }),
+  }));
+  const rows = contenders.map(({ name }, at) => {
+    const own = rounds[at] ?? [];
+    const loadShare = Math.max(...own.map((round) => round.loadShare));
+    return {
+      server: name,
+      "service, µs": medianOf(own.map((round) => round.cpuMicros - round.etcdMicros)),
+      "etcd, µs": medianOf(own.map((round) => round.etcdMicros)),
+      "load generator, % of a core": loadShare * 100,
+      "limited by the load generator": loadShare > LOAD_SHARE_MAX ? "yes, so the rate is too low" : "no",
+    };
+  });
+  return {
+    comparisons: [{ title, unit: "/s", better: "more", lines }],
+    tables: [{ title: `${title}: CPU time per bootstrap`, rows }],
+    missing: [],
+  };
+}
+
+/** Each service has an etcd of its own, so that it does not pay for the other's watches and history. */
+async function startContenders(run: Run, store: keyof typeof AIMS): Promise<readonly Contender[]> {
+  const ours = store === "etcd" ? await startEtcd(run, "bootstrap-store") : undefined;
+  const quorate = await startQuorate(run, `bootstrap-${store}`, ours);
+  const theirs = await startEtcd(run, `bootstrap-${store}-peer`);
+  const peer = await startEtcdDiscoveryOver(run, theirs);
+  return [
+    { name: "quorate", ...quorate, etcdPids: ours === undefined ? [] : [ours.pid] },
+    { name: etcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
+  ];
+}
+
+async function measure(run: Run, { name, url, pids, etcdPids }: Contender) {
+  const serviceBefore = cpuSeconds(pids);
+  const etcdBefore = cpuSeconds(etcdPids);
+  const load = { urls: [url], concurrency: CONCURRENCY, seconds: run.seconds };
+  const { bootstraps, perSecond, p50, p99, cpuShare } = await runLoad(run, "bootstraps", load);
+  const serviceMicros = ((cpuSeconds(pids) - serviceBefore) / bootstraps) * 1e6;
+  const etcdMicros = ((cpuSeconds(etcdPids) - etcdBefore) / bootstraps) * 1e6;
+  progress(`  whole bootstraps: ${name} ${Math.round(perSecond)}/s`);
+  return {
+    value: perSecond,
+    cpuMicros: serviceMicros + etcdMicros,
+    p50Ms: p50,
+    p99Ms: p99,
+    etcdMicros,
+    loadShare: cpuShare,
+  };
+}
