@@ -179,7 +179,8 @@ function envelopeBytes(envelope: Envelope | undefined): number {
 }
 
 function textBytes(text: string | readonly string[]): number {
-  return typeof text === "string" && /^[\w/-]*$/.test(text)
-    ? text.length + 2
-    : utf8Encode(JSON.stringify(text)).length;
+  if (typeof text === "string" && /^[\w/-]*$/.test(text)) return text.length + 2;
+  const json = JSON.stringify(text);
+  // Encoding allocates a buffer, and every front end measures every new member.
+  return /^[ -~]*$/.test(json) ? json.length : utf8Encode(json).length;
 }
