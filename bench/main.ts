@@ -22,6 +22,7 @@ import { measureKubernetes } from "./subjects/kubernetes.ts";
 import { measureNew, measureNewOnAllCores } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureOverload } from "./subjects/overload.ts";
+import { measureScaleOut } from "./subjects/scale-out.ts";
 import { measureTokens } from "./subjects/tokens.ts";
 import { measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
@@ -53,6 +54,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "new/etcd": { heading: "New tokens, with the registry in etcd", measure: measureNewOverEtcd, load: "wrk" },
   wake: { heading: "Registrations", measure: measureWake },
   "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
+  "scale-out": { heading: "The cost of further front ends", measure: measureScaleOut },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
@@ -75,7 +77,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
+      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), scale-out (the cost of further front ends, and the limit of their etcd), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
       {
         placeholder: "SUBJECT",
         each: subject,

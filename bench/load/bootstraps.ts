@@ -77,7 +77,8 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
   };
 }
 
-async function bootstrap(frontEnds: readonly URL[], turn: number): Promise<void> {
+/** Plays one bootstrap. @param turn Selects the front end that gets `/new`. */
+export async function bootstrap(frontEnds: readonly URL[], turn: number): Promise<void> {
   const connectTo = (at: number): Http1Connection =>
     new Http1Connection(must(frontEnds[(turn + at) % frontEnds.length], () => "there are no front ends"));
   const creator = connectTo(0);

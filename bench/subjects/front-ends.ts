@@ -172,6 +172,6 @@ async function compareLatency(run: Run, contenders: readonly Contender[]): Promi
   return { title: "one registration at the first front end, while a member waits at the last", rows };
 }
 
-function inTurn(urls: readonly string[], turn: number): string {
+export function inTurn(urls: readonly string[], turn: number): string {
   return must(urls[turn % urls.length], () => "there are no URLs");
 }

@@ -1,0 +1,243 @@
+/**
+ * Measures what a further front end costs, and prints the inputs of the model in docs/internals/capacity.md. Every
+ * front end gets the same fixed rate, so that the result does not depend on the number of cores.
+ */
+import { Layout } from "#discovery/registry/etcd/layout.ts";
+import { scanTokens } from "#discovery/registry/etcd/scan.ts";
+import { clusterIn } from "#discovery/registry/etcd/token-record.ts";
+import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
+import { assert } from "#lib/assert.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import { inParallel, KeepAliveClient } from "../keep-alive-client.ts";
+import { atRate } from "../load/at-rate.ts";
+import { bootstrap } from "../load/bootstraps.ts";
+import { runLoad } from "../load/run-load.ts";
+import { cpuSeconds } from "../processes.ts";
+import { type Report, type Row, type Table } from "../report.ts";
+import { alternate, medianOf } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import { type Etcd, startEtcd } from "../servers/etcd.ts";
+import { newestEtcd } from "../servers/nodes.ts";
+import { type Quorate, startQuorate } from "../servers/quorate.ts";
+import { MEMBERS } from "../zone.ts";
+import { inTurn } from "./front-ends.ts";
+import { measureStoreLimit } from "./store-limit.ts";
+
+/** Three front ends may cost this many times as much per request as one. */
+const COST_RATIO_MAX = 1.3;
+/** The rates for each front end. Three front ends and etcd must be able to serve them on one core. */
+const REGISTRATIONS_PER_SECOND = 90;
+const BOOTSTRAPS_PER_SECOND = 8;
+const CONCURRENT_BOOTSTRAPS = 32;
+/** The warm-up of each front end, for each second of `--seconds`. Few run at once, so that it makes many calls to etcd. */
+const WARM_UP_BOOTSTRAPS_PER_SECOND = 200;
+const WARM_UP_CONCURRENCY = 8;
+const TIMEOUT_MS = 30_000;
+
+/** Does the work, and returns the number of registrations or bootstraps. */
+type Work = () => Promise<number>;
+
+interface Setup {
+  readonly name: string;
+  readonly frontEnds: readonly Quorate[];
+  /** How many of them get requests. The others only follow the changes. */
+  readonly busy: number;
+  /** Does the part that is not measured. */
+  readonly prepare: (run: Run, urls: readonly string[]) => Work | Promise<Work>;
+}
+
+/** The running totals of a setup, or their growth per registration or bootstrap. */
+type Totals = Readonly<Record<"busyMicros" | "idleMicros" | "etcdMicros" | "calls" | "conflicts", number>>;
+
+interface Cost extends Totals {
+  readonly perSecond: number;
+}
+
+export async function measureScaleOut(run: Run): Promise<Report> {
+  const newest = newestEtcd("v3");
+  if (newest === undefined || newestEtcd("v2") === undefined)
+    return { comparisons: [], missing: ["scale-out: etcd is not installed (Debian package etcd-server)"] };
+  const etcd = await startEtcd(run, "scale-out-store");
+  const one = [await startQuorate(run, "one", etcd)];
+  const three = await Promise.all([1, 2, 3].map(() => startQuorate(run, "three", etcd)));
+  for (const frontEnd of [...one, ...three]) await warmUp(run, frontEnd);
+
+  const single = { name: "1", frontEnds: one, busy: 1 };
+  const beside = { name: "1 busy and 2 idle", frontEnds: three, busy: 1 };
+  const spread = { name: "3", frontEnds: three, busy: 3 };
+  const registrations = await compareCosts(run, etcd, `registration, at ${REGISTRATIONS_PER_SECOND}/s each`, [
+    { ...single, prepare: paceRegistrations(1, true) },
+    { ...beside, prepare: paceRegistrations(1, true) },
+    { ...spread, prepare: paceRegistrations(1, true) },
+    { ...spread, name: "3, each cluster at one of them", prepare: paceRegistrations(1, false) },
+    { ...single, name: "1, at three times the rate", prepare: paceRegistrations(3, true) },
+  ]);
+  const bootstraps = await compareCosts(run, etcd, `bootstrap, at ${BOOTSTRAPS_PER_SECOND}/s each`, [
+    { ...single, prepare: paceBootstraps },
+    { ...beside, prepare: paceBootstraps },
+    { ...spread, prepare: paceBootstraps },
+  ]);
+  const fullLoad = [{ ...beside, prepare: saturate }];
+  const saturated = toTable("bootstrap, at full load", fullLoad, await measureCosts(run, etcd, fullLoad));
+
+  const sample = await readSample(etcd, "/one/");
+  await run.processes.stopAll();
+  const storeLimit = await measureStoreLimit(run, newest, sample);
+  return { comparisons: [], tables: [...registrations, ...bootstraps, saturated, storeLimit], missing: [] };
+}
+
+/** V8 compiles after a number of calls, not after a time, and that would cost more CPU than the low rates do. */
+async function warmUp(run: Run, { url }: Quorate): Promise<void> {
+  let turn = 0;
+  const repeat = async (): Promise<void> => {
+    while (turn < WARM_UP_BOOTSTRAPS_PER_SECOND * run.seconds) await bootstrap([new URL(url)], turn++);
+  };
+  await Promise.all(Array.from({ length: WARM_UP_CONCURRENCY }, repeat));
+}
+
+/** @param isSpread Whether the members of a cluster register at different front ends, as behind a load balancer. */
+function paceRegistrations(factor: number, isSpread: boolean): Setup["prepare"] {
+  return async ({ seconds }, urls) => {
+    const clustersPerSecond = (factor * urls.length * REGISTRATIONS_PER_SECOND) / MEMBERS;
+    const tokens = await inParallel(clustersPerSecond * seconds, (client, at) =>
+      client.newToken(inTurn(urls, at)),
+    );
+    const idleClients = new Map(urls.map((url) => [url, [] as KeepAliveClient[]]));
+    const fill = async (_dueAt: number, at: number): Promise<void> => {
+      for (let member = 0; member < MEMBERS; member++) {
+        const url = inTurn(urls, isSpread ? at + member : at);
+        const client = idleClients.get(url)?.pop() ?? new KeepAliveClient();
+        await client.register(inTurn(tokens, at), member, url);
+        idleClients.get(url)?.push(client);
+      }
+    };
+    return async () => {
+      await atRate(clustersPerSecond, seconds, fill);
+      for (const client of [...idleClients.values()].flat()) client.close();
+      return tokens.length * MEMBERS;
+    };
+  };
+}
+
+function paceBootstraps({ seconds }: Run, urls: readonly string[]): Work {
+  const frontEnds = urls.map((url) => new URL(url));
+  const perSecond = BOOTSTRAPS_PER_SECOND * urls.length;
+  return async () => {
+    await atRate(perSecond, seconds, (_dueAt, turn) => bootstrap(frontEnds, turn));
+    return perSecond * seconds;
+  };
+}
+
+function saturate(run: Run, urls: readonly string[]): Work {
+  const load = { urls, concurrency: CONCURRENT_BOOTSTRAPS, seconds: run.seconds };
+  return async () => (await runLoad(run, "bootstraps", load)).bootstraps;
+}
+
+/** @param setups The first three are one front end, one beside two idle ones, and three busy ones. */
+async function compareCosts(run: Run, etcd: Etcd, unit: string, setups: readonly Setup[]): Promise<Table[]> {
+  const costs = await measureCosts(run, etcd, setups);
+  const [single, beside, spread] = costs;
+  assert(single !== undefined && beside !== undefined && spread !== undefined, () => "a setup is missing");
+  const toRow = (how: string, frontEndMicros: number, etcdMicros: number): Row => {
+    const frontEndRatio = frontEndMicros / single.busyMicros;
+    const etcdRatio = etcdMicros / single.etcdMicros;
+    const isReached = Math.max(frontEndRatio, etcdRatio) <= COST_RATIO_MAX;
+    return {
+      how,
+      "front ends": frontEndRatio,
+      etcd: etcdRatio,
+      [`aim: at most ${COST_RATIO_MAX}`]: isReached ? "reached" : "not reached",
+    };
+  };
+  // Front ends that share a core delay each other, which makes their batches larger. The second row lacks that saving.
+  const rows = [
+    toRow("three busy ones", spread.busyMicros, spread.etcdMicros),
+    toRow("one busy and two idle ones", beside.busyMicros + 2 * beside.idleMicros, beside.etcdMicros),
+  ];
+  return [
+    toTable(unit, setups, costs),
+    { title: `three front ends against one: CPU time per ${unit}`, rows },
+  ];
+}
+
+async function measureCosts(run: Run, etcd: Etcd, setups: readonly Setup[]): Promise<Cost[]> {
+  const rounds = await alternate(setups, run.rounds, async (setup) => {
+    const urls = setup.frontEnds.slice(0, setup.busy).map(({ url }) => url);
+    const work = await setup.prepare(run, urls);
+    const callsBefore = await readCalls(setup);
+    const before = { ...callsBefore, ...readCpu(setup, etcd) };
+    const startedAt = performance.now();
+    const count = await work();
+    const perSecond = (count / (performance.now() - startedAt)) * 1000;
+    const after = { ...readCpu(setup, etcd), ...(await readCalls(setup)) };
+    const cost = { perSecond, ...mapTotals((name) => (after[name] - before[name]) / count) };
+    progress(`  ${setup.name}: ${JSON.stringify(cost)}`);
+    return cost;
+  });
+  return rounds.map((costs) => ({
+    perSecond: medianOf(costs.map(({ perSecond }) => perSecond)),
+    ...mapTotals((name) => medianOf(costs.map((cost) => cost[name]))),
+  }));
+}
+
+function mapTotals(compute: (name: keyof Totals) => number): Totals {
+  return {
+    busyMicros: compute("busyMicros"),
+    idleMicros: compute("idleMicros"),
+    etcdMicros: compute("etcdMicros"),
+    calls: compute("calls"),
+    conflicts: compute("conflicts"),
+  };
+}
+
+function readCpu({ frontEnds, busy }: Setup, etcd: Etcd): Omit<Totals, "calls" | "conflicts"> {
+  const pids = frontEnds.flatMap((each) => each.pids);
+  const idlePids = pids.slice(busy);
+  return {
+    busyMicros: cpuSeconds(pids.slice(0, busy)) * 1e6,
+    idleMicros: (cpuSeconds(idlePids) * 1e6) / Math.max(1, idlePids.length),
+    etcdMicros: cpuSeconds([etcd.pid]) * 1e6,
+  };
+}
+
+async function readCalls({ frontEnds }: Setup): Promise<Pick<Totals, "calls" | "conflicts">> {
+  const pages = await Promise.all(frontEnds.map(async ({ url }) => (await fetch(`${url}/metrics`)).text()));
+  const sum = (pattern: RegExp): number =>
+    [...pages.join("\n").matchAll(pattern)].reduce((total, [, value]) => total + Number(value), 0);
+  return {
+    calls: sum(/^quorate_store_request_duration_seconds_count\{kind="(?:read|write)"\} (\d+)$/gm),
+    conflicts: sum(/^quorate_store_conflicts_total (\d+)$/gm),
+  };
+}
+
+function toTable(unit: string, setups: readonly Setup[], costs: readonly Cost[]): Table {
+  const rows = costs.map((cost, at) => ({
+    "front ends": setups[at]?.name ?? "",
+    "/s": cost.perSecond,
+    "busy front ends, µs": cost.busyMicros,
+    "each idle one, µs": cost.idleMicros,
+    "etcd, µs": cost.etcdMicros,
+    transactions: cost.calls,
+    conflicts: cost.conflicts,
+  }));
+  return { title: `the cost of one ${unit}`, rows };
+}
+
+/** Returns any complete cluster of a registry. */
+async function readSample({ url }: Etcd, prefix: string): Promise<Cluster> {
+  const keyspace = new EtcdKeyspace(new EtcdClient({ endpoints: [url], probeKey: prefix }));
+  try {
+    for await (const { record } of scanTokens(
+      (query) => keyspace.range(query, TIMEOUT_MS),
+      new Layout(prefix),
+    )) {
+      const cluster = clusterIn(record);
+      if (cluster !== undefined && isSealed(cluster)) return cluster;
+    }
+    throw new EnvironmentError("benchmark_failed", `no cluster below ${prefix} is complete`);
+  } finally {
+    keyspace.close();
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Measures what a bootstrap costs etcd itself. This process sends the transactions and holds the watches of several front
+ * ends, without their other work. It still needs more CPU than etcd, so the result is etcd's CPU time and not a rate.
+ */
+import { randomBytes } from "node:crypto";
+import { Layout } from "#discovery/registry/etcd/layout.ts";
+import { FORMAT, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
+import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import { assert, must } from "#lib/assert.ts";
+import { EtcdClient } from "#wire/etcd/etcd-client.ts";
+import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
+import type { Keyspace, Operation } from "#wire/etcd/keyspace.ts";
+import { cpuSeconds } from "../processes.ts";
+import type { Row, Table } from "../report.ts";
+import { alternate, medianOf } from "../rounds.ts";
+import { progress, type Run } from "../run.ts";
+import { leaderOf, type NodeKind, startCluster } from "../servers/nodes.ts";
+import { MEMBERS } from "../zone.ts";
+
+const TIMEOUT_MS = 30_000;
+/** The members of load/bootstraps.ts send 18 requests that read their token. */
+const READS_PER_MEMBER = 6;
+/** A front end has this many transactions in flight when it writes. */
+const SENDERS_PER_FRONT_END = 2;
+
+interface Setup {
+  readonly frontEnds: number;
+  /** The tokens in each transaction. */
+  readonly batch: number;
+  /** The amount of work for each second of `--seconds`. */
+  readonly bootstrapsPerSecond: number;
+}
+
+const FULL_BATCHES: Setup = { frontEnds: 3, batch: 100, bootstrapsPerSecond: 600 };
+const NO_BATCHES: Setup = { frontEnds: 3, batch: 1, bootstrapsPerSecond: 30 };
+const MANY_WATCHES: Setup = { frontEnds: 9, batch: 100, bootstrapsPerSecond: 600 };
+
+/** @param sample A complete cluster as a front end has stored it. */
+export async function measureStoreLimit(run: Run, kind: NodeKind, sample: Cluster): Promise<Table> {
+  const rows = [
+    ...(await measureCluster(run, kind, sample, 1, [FULL_BATCHES, MANY_WATCHES, NO_BATCHES])),
+    ...(await measureCluster(run, kind, sample, 3, [FULL_BATCHES, NO_BATCHES])),
+  ];
+  return {
+    title: `${kind.name} alone, with the transactions of whole bootstraps: CPU time per bootstrap`,
+    rows,
+  };
+}
+
+/** All front ends use the leader, which is the worst case for it. */
+async function measureCluster(
+  run: Run,
+  kind: NodeKind,
+  sample: Cluster,
+  size: number,
+  setups: readonly Setup[],
+): Promise<Row[]> {
+  const members = await startCluster(run, kind, `store-limit${size}`, size);
+  const leader = await leaderOf(members);
+  const followerPids = members.flatMap(({ pid }) => (pid === leader.pid ? [] : [pid]));
+  const rounds = await alternate(setups, run.rounds, async (setup, round) => {
+    const layout = new Layout(`/${setups.indexOf(setup)}-${round}/`);
+    const leaderBefore = cpuSeconds([leader.pid]);
+    const followersBefore = cpuSeconds(followerPids);
+    const count = setup.bootstrapsPerSecond * run.seconds;
+    await replay(leader.url, layout, setup, count, sample);
+    const measured = {
+      leaderMicros: ((cpuSeconds([leader.pid]) - leaderBefore) / count) * 1e6,
+      followerMicros: ((cpuSeconds(followerPids) - followersBefore) / count / Math.max(1, size - 1)) * 1e6,
+    };
+    progress(`  etcd alone: ${JSON.stringify({ size, ...setup, ...measured })}`);
+    return measured;
+  });
+  await Promise.all(members.map(({ stop }) => stop()));
+  return setups.map(({ frontEnds, batch }, at) => {
+    const own = rounds[at] ?? [];
+    return {
+      members: String(size),
+      "front ends": String(frontEnds),
+      "tokens per transaction": String(batch),
+      "leader, µs": medianOf(own.map(({ leaderMicros }) => leaderMicros)),
+      "each follower, µs": medianOf(own.map(({ followerMicros }) => followerMicros)),
+    };
+  });
+}
+
+/** Resolves when every watch has received every change. */
+async function replay(
+  url: string,
+  layout: Layout,
+  setup: Setup,
+  count: number,
+  sample: Cluster,
+): Promise<void> {
+  const keyspaces = Array.from(
+    { length: setup.frontEnds },
+    () => new EtcdKeyspace(new EtcdClient({ endpoints: [url], probeKey: layout.prefix })),
+  );
+  const versions = listVersions(sample);
+  let left = count;
+  const runFrontEnd = async (keyspace: Keyspace, revision: number): Promise<void> => {
+    const send = async (): Promise<void> => {
+      while (left > 0) {
+        left -= setup.batch;
+        await bootstrapBatch(keyspace, layout, setup.batch, versions);
+      }
+    };
+    const watched = awaitEvents(keyspace, layout, revision, count * versions.length);
+    await Promise.all([watched, ...Array.from({ length: SENDERS_PER_FRONT_END }, send)]);
+    keyspace.close();
+  };
+  const reads = await Promise.all(keyspaces.map((each) => each.range({ key: layout.updated }, TIMEOUT_MS)));
+  await Promise.all(keyspaces.map((each, at) => runFrontEnd(each, (reads[at]?.revision ?? 0) + 1)));
+}
+
+/** Returns the states that a token passes through if no two writes are combined: empty, and then two for each member. */
+function listVersions(sample: Cluster): readonly Cluster[] {
+  return Array.from({ length: 1 + 2 * MEMBERS }, (_, at) => ({
+    ...sample,
+    members: sample.members.slice(0, Math.ceil(at / 2)),
+  }));
+}
+
+/** The transactions have the shape of those in src/discovery/registry/etcd/token-swapper.ts. */
+async function bootstrapBatch(
+  keyspace: Keyspace,
+  layout: Layout,
+  batch: number,
+  versions: readonly Cluster[],
+): Promise<void> {
+  const tokens = Array.from({ length: batch }, () => randomBytes(16).toString("hex") as Token);
+  const reads = tokens.map((token): Operation => ({ type: "range", key: layout.token(token) }));
+  let modRevision = 0;
+  for (const [at, version] of versions.entries()) {
+    const swaps = tokens.map((token): Operation => {
+      const key = layout.token(token);
+      const record = toRecord(token, version);
+      const success = layout.operations(token, at === 0 ? undefined : record, record);
+      return { type: "txn", compare: [{ key, modRevision }], success, failure: [{ type: "range", key }] };
+    });
+    const success: Operation[] = [...swaps, { type: "put", key: layout.updated, value: "" }];
+    const { revision, nested } = await keyspace.txn({ compare: [], success }, TIMEOUT_MS);
+    assert(must(nested[0], () => "the transaction is empty").succeeded, () => "a swap has failed");
+    modRevision = revision;
+    if (at === 0) continue;
+    for (let read = 0; read < READS_PER_MEMBER / 2; read++)
+      await keyspace.txn({ compare: [], success: reads }, TIMEOUT_MS);
+  }
+}
+
+function toRecord(token: Token, version: Cluster): TokenRecord {
+  return {
+    isHashed: true,
+    format: FORMAT,
+    index: 2,
+    state: { ...version, token },
+    writes: ["front-end1.1000"],
+  };
+}
+
+async function awaitEvents(
+  keyspace: Keyspace,
+  layout: Layout,
+  revision: number,
+  count: number,
+): Promise<void> {
+  let seen = 0;
+  for await (const events of keyspace.watch(layout.watched, revision, new AbortController().signal)) {
+    seen += events.filter(({ key }) => key !== layout.updated).length;
+    if (seen >= count) return;
+  }
+}
