@@ -23,6 +23,7 @@ import {
 
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
 const SAMPLE_MS = 50;
+const HEARTBEAT_MS = 200;
 const CATCH_UP_MS_MAX = 600_000;
 
 /** The title, unit and aim of each figure. */
@@ -35,6 +36,7 @@ const FIGURES = {
   anonymous: ["peak memory without mapped files", "MiB", 1],
   fill: ["time to store the data", "s", undefined],
   catchUp: ["time for a new member to catch up", "s", 1],
+  catchUpCpu: ["the leader's CPU time for that", "s", undefined],
   newcomer: ["new member's memory without mapped files", "MiB", undefined],
 } as const;
 
@@ -77,7 +79,9 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
   const [, fill] = await step("stored the data", () => runLoad(run, "fillObjects", load));
   const [latencies, seconds, cpu] = await step("served the load", () => runLoad(run, "kubernetes", load));
   progress(`  ${kind.name}: median, p99 and worst ms: ${JSON.stringify(latencies, roundNumbers)}`);
-  const [newcomer, catchUp] = await step("a new member caught up", () => addMember(run, kind, node));
+  const [newcomer, catchUp, catchUpCpu] = await step("a new member caught up", () =>
+    addMember(run, kind, node),
+  );
   peak.stop();
   await run.processes.stopAll();
   rmSync(run.folder, { recursive: true });
@@ -91,6 +95,7 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
     anonymous: { value: peak.anonymous },
     fill: { value: fill },
     catchUp: { value: catchUp },
+    catchUpCpu: { value: catchUpCpu },
     newcomer: { value: newcomer.anonymous },
   };
 }
@@ -108,8 +113,13 @@ async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMe
   const learner = await addLearner(run, kind, "newcomer", leader, QUOTA);
   const peak = new PeakMemory(learner);
   const deadline = performance.now() + CATCH_UP_MS_MAX;
-  while ((await revisionAt(learner).catch(() => 0)) < wanted && performance.now() < deadline)
-    await delay(SAMPLE_MS);
+  const caughtUp = new AbortController();
+  const waitForRevision = async (): Promise<void> => {
+    while ((await revisionAt(learner).catch(() => 0)) < wanted && performance.now() < deadline)
+      await delay(SAMPLE_MS);
+    caughtUp.abort();
+  };
+  await Promise.all([waitForRevision(), keepWriting(leader, caughtUp.signal)]);
   peak.stop();
   progress(`  ${kind.name}: the new member used ${cpuSeconds([learner.pid]).toFixed(1)} s of CPU time`);
   if (performance.now() < deadline) return peak;
@@ -117,6 +127,14 @@ async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMe
     "benchmark_failed",
     `a new member of ${kind.name} did not catch up in ten minutes`,
   );
+}
+
+/** A real cluster is never silent, and a new member of etcd 3.7 may not start until an entry follows its snapshot. */
+async function keepWriting({ url }: Node, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await post(url, "/v3/kv/put", { key: btoa("heartbeat") });
+    await delay(HEARTBEAT_MS);
+  }
 }
 
 /** Samples a process, because the kernel keeps no peak of the memory without mapped files. */

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { paddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
+import { type FileCheck, TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
@@ -111,11 +111,19 @@ export class SnapshotFolder {
    * Saves the v3 part of an incoming snapshot as `%016x.snap.db`, replacing an existing file.
    * @throws EnvironmentError snap_write, or any error from `body`.
    */
-  async saveDatabase(index: number, body: AsyncIterable<Uint8Array>): Promise<void> {
+  saveDatabase(index: number, body: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#saveReceived(`${paddedHex(index)}${DATABASE_SUFFIX}`, body);
+  }
+
+  /** Like `saveDatabase`, for a file in our format. It is named `%016x.snap.sqlite` only once `check` has resolved. */
+  savePrepared(index: number, body: AsyncIterable<Uint8Array>, check: FileCheck): Promise<void> {
+    return this.#saveReceived(`${paddedHex(index)}${PREPARED_SUFFIX}`, body, check);
+  }
+
+  async #saveReceived(file: string, body: AsyncIterable<Uint8Array>, check?: FileCheck): Promise<void> {
     const start = performance.now();
-    await writeFileDurably(this.#received(index), DATABASE_MODE, body, (seconds) =>
-      this.#metrics?.databaseSynced(seconds),
-    );
+    const onSync = (seconds: number): void => this.#metrics?.databaseSynced(seconds);
+    await writeFileDurably(join(this.#directory, file), DATABASE_MODE, body, { onSync, check });
     this.#metrics?.databaseSaved(secondsSince(start));
     for (const suffix of [DATABASE_SUFFIX, PREPARED_SUFFIX]) {
       const waiting = (await this.#names(suffix)).filter((name) => indexIn(name) > this.#newestRecorded);
@@ -131,7 +139,8 @@ export class SnapshotFolder {
     if (keep === 0) return;
     for (const suffix of [SNAPSHOT_SUFFIX, DATABASE_SUFFIX, PREPARED_SUFFIX]) {
       const names = (await this.#names(suffix)).filter((name) => indexIn(name) <= this.#newestRecorded);
-      await this.#removeOldest(names, keep);
+      // A prepared database that is still here was never installed, and never will be.
+      await this.#removeOldest(names, suffix === PREPARED_SUFFIX ? 0 : keep);
     }
   }
 
@@ -145,10 +154,6 @@ export class SnapshotFolder {
         this.#logger.warn("failed to remove an old snapshot", { path, error });
       }
     }
-  }
-
-  #received(index: number): string {
-    return join(this.#directory, `${paddedHex(index)}${DATABASE_SUFFIX}`);
   }
 
   /** Oldest first, because the names are fixed-width numbers. */

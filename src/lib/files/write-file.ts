@@ -16,16 +16,24 @@ const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 /** Smaller chunks, such as those from a socket, are joined, because each write is a round trip to a thread. */
 const WRITE_BYTES = 512 * 1024;
 
+/** Reads the complete file under its temporary name, and rejects if it must not get its real one. */
+export type FileCheck = (temporaryPath: string) => Promise<void>;
+
+interface WriteHooks {
+  /** Called with the duration of the final sync. */
+  readonly onSync?: (seconds: number) => void;
+  readonly check?: FileCheck | undefined;
+}
+
 /**
  * Writes a temporary file, syncs it and renames it to `path`, replacing an existing file.
- * @param onSync Called with the duration of the final sync.
- * @throws EnvironmentError snap_write, or any error from `chunks`.
+ * @throws EnvironmentError snap_write, or any error from `chunks` or `check`.
  */
 export async function writeFileDurably(
   path: string,
   mode: number,
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  onSync?: (seconds: number) => void,
+  { onSync, check }: WriteHooks = {},
 ): Promise<void> {
   const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${nanoid(8)}-${basename(path)}`);
   try {
@@ -38,6 +46,7 @@ export async function writeFileDurably(
     } finally {
       await file.close();
     }
+    await check?.(temporary);
     await attempt(path, rename(temporary, path));
   } catch (error) {
     // Report the original error. The next start removes any leftover.
@@ -53,23 +62,40 @@ async function writeAll(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<void> {
   let unsynced = 0;
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  // Unlike `write`, `appendFile` continues after a short write.
-  const write = (): Promise<void> => attempt(path, file.appendFile(Buffer.concat(held)));
+  let syncing: Promise<void> | undefined;
+  for await (const chunk of joinChunks(chunks)) {
+    // Unlike `write`, `appendFile` continues after a short write.
+    await attempt(path, file.appendFile(chunk));
+    unsynced += chunk.length;
+    if (unsynced < SYNC_EVERY_BYTES) continue;
+    // The disk works on one step while the next one arrives.
+    await syncing;
+    syncing = attempt(path, file.datasync());
+    // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
+    syncing.catch(() => undefined);
+    unsynced = 0;
+  }
+  await syncing;
+}
+
+/** Neither the chunks nor the results need to outlive the request for the next one. */
+async function* joinChunks(
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  const joined = Buffer.allocUnsafeSlow(WRITE_BYTES);
+  let length = 0;
   for await (const chunk of chunks) {
-    held.push(chunk);
-    heldBytes += chunk.length;
-    if (heldBytes < WRITE_BYTES) continue;
-    await write();
-    unsynced += heldBytes;
-    [held, heldBytes] = [[], 0];
-    if (unsynced >= SYNC_EVERY_BYTES) {
-      await attempt(path, file.datasync());
-      unsynced = 0;
+    if (length > 0 && length + chunk.length > WRITE_BYTES) {
+      yield joined.subarray(0, length);
+      length = 0;
+    }
+    if (chunk.length >= WRITE_BYTES) yield chunk;
+    else {
+      joined.set(chunk, length);
+      length += chunk.length;
     }
   }
-  if (heldBytes > 0) await write();
+  if (length > 0) yield joined.subarray(0, length);
 }
 
 async function attempt<T>(path: string, work: Promise<T>): Promise<T> {

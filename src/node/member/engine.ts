@@ -337,7 +337,9 @@ export class Engine extends ReplicaView implements V3NodePort {
         this.#answers.answer(effect.answers);
         break;
       case "sendSnapshot":
-        transport.sendSnapshot(effect.message, () => this.database.peerDatabases.read(effect.index));
+        transport.sendSnapshot(effect.message, (offer) =>
+          this.database.peerDatabases.read(effect.index, offer),
+        );
         break;
       case "gatherSnapshot":
         if (effect.isForPeers) this.database.peerDatabases.take(effect.index, this.replica.v3.backend);

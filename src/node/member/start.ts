@@ -14,6 +14,7 @@ import type { AuthTokens } from "../state/auth/auth-tokens.ts";
 import { BackgroundTasks } from "./background-tasks.ts";
 import { v3Options } from "./data/databases.ts";
 import { type MemberBootstrap, type MemberData, openData } from "./data/open-data.ts";
+import { saveReceived } from "./data/save-received.ts";
 import { currentTime, Engine, type StopReason } from "./engine.ts";
 import { versionFetcher } from "./fetch-versions.ts";
 import { electionTicksOf } from "./first-election.ts";
@@ -164,10 +165,7 @@ function peerSink(engine: () => Engine, data: MemberData): PeerSink {
     reportUnreachable: (id) => engine().input((replica) => replica.reportUnreachable(id)),
     reportSnapshot: (id, result) => engine().input((replica) => replica.reportSnapshot(id, result)),
     removedSelf: () => engine().removed(),
-    saveDatabase: async (index, body) => {
-      await data.snapshots.saveDatabase(index, body);
-      await data.databases.received(index);
-    },
+    saveDatabase: (index, body, format) => saveReceived(data, index, body, format),
     get members() {
       return engine().members;
     },

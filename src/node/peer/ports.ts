@@ -8,6 +8,7 @@ import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
+import type { DatabaseFormat } from "./snapshot-format.ts";
 import type { PeerStats } from "./stats.ts";
 
 export interface PeerSink {
@@ -20,12 +21,20 @@ export interface PeerSink {
   removedSelf(): void;
   /**
    * Stores the v3 data of an incoming snapshot before its message is delivered.
+   * @param body Each chunk is valid only until the next one is requested.
    * @throws EnvironmentError, which is reported to the sender.
    */
-  saveDatabase(snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void>;
+  saveDatabase(snapshotIndex: number, body: AsyncIterable<Uint8Array>, format: DatabaseFormat): Promise<void>;
   /** The applied membership. Every Raft request carries this member's peer URLs from it. */
   readonly members: readonly Member[];
 }
+
+/**
+ * Produces the v3 data of a snapshot as a bbolt file, or as an SQLite file if `offerSqlite` has returned true.
+ * A chunk is no longer needed once the next one is requested.
+ * @param offerSqlite Asks the recipient. Call it at most once, and before the first chunk.
+ */
+export type ReadDatabase = (offerSqlite: () => Promise<boolean>) => AsyncIterable<Uint8Array>;
 
 export interface PeerTransportOptions {
   readonly memberId: bigint;

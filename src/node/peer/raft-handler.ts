@@ -8,10 +8,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { orRefusal, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
+import { type DatabaseFormat, SNAPSHOT_PATHS } from "./snapshot-format.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { decodeBounded, type StreamType } from "./streams/stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
@@ -51,7 +53,9 @@ export class RaftHandler {
     request.on("error", () => response.destroy());
     const fail = (error: unknown): void => failRequest(this.#context.logger, response, error);
     if (path === "/raft") this.#post(request, response).catch(fail);
-    else if (path === "/raft/snapshot") this.#snapshot(request, response).catch(fail);
+    else if (path === SNAPSHOT_PATHS.bbolt) this.#snapshot(request, response, "bbolt").catch(fail);
+    else if (path === SNAPSHOT_PATHS.sqlite && request.method === "GET") sendOfferResponse(response);
+    else if (path === SNAPSHOT_PATHS.sqlite) this.#snapshot(request, response, "sqlite").catch(fail);
     else if (path === "/raft/probing") sendProbeResponse(response);
     else if (path.startsWith("/raft/stream/")) this.#stream(path, request, response);
     else sendNotFound(response);
@@ -81,9 +85,9 @@ export class RaftHandler {
     else this.#refuse(request, response, 500, "error processing raft message", refusal);
   }
 
-  async #snapshot(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #snapshot(request: IncomingMessage, response: ServerResponse, format: DatabaseFormat): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
-    const outcome = await this.#snapshots.receive(request);
+    const outcome = await this.#snapshots.receive(request, format);
     if (outcome.status === 204) response.writeHead(204).end();
     else this.#refuse(request, response, outcome.status, outcome.text, outcome.text);
   }
@@ -191,6 +195,12 @@ function parseId(text: string): bigint | undefined {
   if (!/^0*[\da-f]{1,16}$/i.test(text) || text.length > 64) return undefined;
   const id = BigInt(`0x${text}`);
   return id === 0n ? undefined : id;
+}
+
+/** After an upgrade, the check of an SQLite file would block the main thread, whereas an import pauses regularly. */
+function sendOfferResponse(response: ServerResponse): void {
+  if (isUpgraded()) sendNotFound(response);
+  else response.writeHead(204).end();
 }
 
 function sendProbeResponse(response: ServerResponse): void {

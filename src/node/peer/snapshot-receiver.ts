@@ -4,12 +4,14 @@
  */
 
 import type { IncomingMessage } from "node:http";
+import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Message, MessageType, type Snapshot } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { failureText } from "#wire/client/failure-text.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
+import { type DatabaseFormat, verifyChecksum } from "./snapshot-format.ts";
 import { MessageFrameReader } from "./streams/message-stream.ts";
 import { decodeBounded } from "./streams/stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
@@ -39,11 +41,12 @@ export class SnapshotReceiver {
     this.#databaseBytesMax = databaseBytesMax;
   }
 
-  async receive(request: IncomingMessage): Promise<SnapshotOutcome> {
+  async receive(request: IncomingMessage, format: DatabaseFormat): Promise<SnapshotOutcome> {
     if (this.#receiving >= RECEIVING_MAX) return { status: 503, text: TOO_MANY };
     this.#receiving += 1;
     const startedAt = performance.now();
-    const body = chunksOf(request, this.#context.readTimeoutMs);
+    const chunks = freeAfterUse(chunksOf(request, this.#context.readTimeoutMs));
+    const body = format === "sqlite" ? verifyChecksum(chunks) : chunks;
     let held = 0;
     try {
       const frames = new MessageFrameReader(MESSAGE_BYTES_MAX);
@@ -55,14 +58,15 @@ export class SnapshotReceiver {
           return { status: 503, text: TOO_MANY };
         }
         held += chunk.value.length;
-        frames.queue.push(chunk.value);
+        // The message outlives the chunk.
+        frames.queue.push(new Uint8Array(chunk.value));
         bytes = frames.next();
       }
       const message = decodeBounded(bytes);
       const { type, snapshot } = message;
       if (type !== MessageType.snap || snapshot === undefined)
         return { status: 400, text: "wrong raft message type" };
-      return await this.#install(message, snapshot, frames.queue.takeAll(), body, startedAt);
+      return await this.#install(message, snapshot, format, frames.queue.takeAll(), body, startedAt);
     } catch (error) {
       if (!(error instanceof BodyError || error instanceof RefusedError)) throw error;
       return { status: 400, text: `failed to decode raft message (${error.message})` };
@@ -77,6 +81,7 @@ export class SnapshotReceiver {
   async #install(
     message: Message,
     snapshot: Snapshot,
+    format: DatabaseFormat,
     buffered: readonly Uint8Array[],
     rest: AsyncIterable<Uint8Array>,
     startedAt: number,
@@ -89,6 +94,7 @@ export class SnapshotReceiver {
       "local-member-id": formatId(this.#context.id),
       "remote-snapshot-sender-id": formatId(message.from),
       "incoming-snapshot-index": snapshot.index,
+      format,
     };
     logger.info("receiving database snapshot", about);
     counters.snapshotReceiveInflights += 1;
@@ -106,7 +112,7 @@ export class SnapshotReceiver {
       }
     }
     try {
-      await sink.saveDatabase(snapshot.index, database());
+      await sink.saveDatabase(snapshot.index, database(), format);
     } catch (error) {
       const reason = failureText(error);
       counters.snapshotReceiveFailures += 1;

@@ -1,11 +1,10 @@
 /**
  * Sends snapshots with `POST /raft/snapshot` (etcd `rafthttp/snapshot_sender.go`). The body is one frame of the
- * `message` stream, followed by the database.
+ * `message` stream, followed by the database in one of the formats of snapshot-format.ts.
  */
 
-import type { ClientRequest } from "node:http";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
+import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
+import { finished } from "node:stream/promises";
 import { must } from "#lib/assert.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
@@ -15,6 +14,8 @@ import { responseOf } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { Writer } from "#wire/proto/wire.ts";
 import { type PeerLink } from "./peer-link.ts";
+import type { ReadDatabase } from "./ports.ts";
+import { appendChecksum, type DatabaseFormat, SNAPSHOT_PATHS } from "./snapshot-format.ts";
 import { writeFrame } from "./streams/message-stream.ts";
 import type { TransportContext } from "./transport-context.ts";
 
@@ -22,16 +23,28 @@ import type { TransportContext } from "./transport-context.ts";
 const IN_FLIGHT_MAX = 16;
 /** The time for the receiver to install a snapshot. It will need the following entries, so compaction waits. */
 const INSTALL_GRACE_MS = 30_000;
-/** A node also converts the database. This is four times the measured time. */
+/** A node also converts a bbolt file. This is four times the measured time. */
 const INSTALL_MS_PER_MEGABYTE = 60;
 /** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
+
+interface Transfer {
+  readonly url: DialTarget;
+  readonly signal: AbortSignal;
+  /** Final once the database has produced its first chunk. */
+  format: DatabaseFormat;
+}
 
 export class SnapshotSender {
   readonly #context: TransportContext;
   /** The recipient of each running transfer. */
   readonly #sending = new Map<AbortController, bigint>();
   readonly #graceTimers = new Set<NodeJS.Timeout>();
+  /**
+   * The peers whose next transfer uses bbolt, because one of an SQLite file has failed. A bbolt file is a rebuilt copy,
+   * so it also gets through if the peer has rejected ours, or is too slow to read it in place.
+   */
+  readonly #needsBbolt = new WeakSet<PeerLink>();
   #isClosed = false;
 
   constructor(context: TransportContext) {
@@ -43,7 +56,7 @@ export class SnapshotSender {
   }
 
   /** Reports the result to the sink. */
-  async send(target: PeerLink, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
+  async send(target: PeerLink, m: Message, database: ReadDatabase): Promise<void> {
     const { sink, logger } = this.#context;
     const { counters } = target;
     const about = {
@@ -61,19 +74,22 @@ export class SnapshotSender {
     counters.snapshotSendInflights += 1;
     const startedAt = performance.now();
     logger.info("sending database snapshot", about);
+    const transfer: Transfer = { url, signal: controller.signal, format: "bbolt" };
     let failure: string | undefined;
     try {
-      const bytes = await this.#transfer(url, target.id, m, database(), controller.signal);
+      const chunks = database(() => this.#offerSqlite(target, transfer));
+      const bytes = await this.#transfer(transfer, target.id, m, chunks);
       counters.sentBytes += bytes;
       counters.snapshotSendSuccess += 1;
       counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
-      logger.info("sent database snapshot", { ...about, bytes });
+      logger.info("sent database snapshot", { ...about, bytes, format: transfer.format });
       if (!this.#isClosed) this.#startGracePeriod(bytes);
     } catch (error) {
       failure = failureText(error);
+      if (transfer.format === "sqlite") this.#needsBbolt.add(target);
       counters.sentFailures += 1;
       counters.snapshotSendFailures += 1;
-      logger.warn("failed to send database snapshot", { ...about, error: failure });
+      logger.warn("failed to send database snapshot", { ...about, format: transfer.format, error: failure });
     } finally {
       this.#sending.delete(controller);
       counters.snapshotSendInflights -= 1;
@@ -114,20 +130,38 @@ export class SnapshotSender {
     this.#graceTimers.add(timer);
   }
 
-  #begin(url: DialTarget, signal: AbortSignal): ClientRequest {
-    const headers = { "Content-Type": "application/octet-stream" };
-    const outgoing = this.#context.request(url, "POST", "/raft/snapshot", headers, { silenceMs: STALLED_MS });
+  /** Chooses the format of `transfer`. @throws if the peer does not respond. */
+  async #offerSqlite(target: PeerLink, transfer: Transfer): Promise<boolean> {
+    if (this.#needsBbolt.delete(target)) return false;
+    const outgoing = this.#begin(transfer, "GET", SNAPSHOT_PATHS.sqlite, {});
+    try {
+      outgoing.end();
+      const { statusCode } = await responseOf(outgoing);
+      if (statusCode === 204) transfer.format = "sqlite";
+      return transfer.format === "sqlite";
+    } finally {
+      outgoing.destroy();
+    }
+  }
+
+  #begin(
+    { url, signal }: Transfer,
+    method: string,
+    path: string,
+    headers: OutgoingHttpHeaders,
+  ): ClientRequest {
+    signal.throwIfAborted();
+    const outgoing = this.#context.request(url, method, path, headers, { silenceMs: STALLED_MS });
     signal.addEventListener("abort", () => outgoing.destroy(signal.reason as Error));
     return outgoing;
   }
 
   /** @returns the bytes sent. @throws unless the peer confirms the snapshot. */
   async #transfer(
-    url: DialTarget,
+    transfer: Transfer,
     to: bigint,
     m: Message,
     database: AsyncIterable<Uint8Array>,
-    signal: AbortSignal,
   ): Promise<number> {
     const chunks = database[Symbol.asyncIterator]();
     let outgoing: ClientRequest | undefined;
@@ -135,7 +169,6 @@ export class SnapshotSender {
     try {
       // Building the database can take minutes, but a receiver tolerates only seconds of silence within a request.
       let chunk = await chunks.next();
-      signal.throwIfAborted();
       async function* body(): AsyncGenerator<Uint8Array> {
         const head = new Writer(messageSize(m));
         writeFrame(m, head);
@@ -146,10 +179,13 @@ export class SnapshotSender {
           yield chunk.value;
         }
       }
-      outgoing = this.#begin(url, signal);
+      const { format } = transfer;
+      const headers = { "Content-Type": "application/octet-stream" };
+      outgoing = this.#begin(transfer, "POST", SNAPSHOT_PATHS[format], headers);
       // The peer may refuse before the body is complete, which stops the transfer.
       const confirmed = responseOf(outgoing).then((response) => this.#context.checkAccepted(response, to));
-      const sent = pipeline(Readable.from(body(), { objectMode: false }), outgoing);
+      const content = format === "sqlite" ? appendChecksum(body()) : body();
+      const sent = Promise.all([finished(outgoing, { readable: false }), writeBody(outgoing, content)]);
       await Promise.race([confirmed, sent]);
       await Promise.all([confirmed, sent]);
       return bytes;
@@ -158,4 +194,14 @@ export class SnapshotSender {
       await chunks.return?.();
     }
   }
+}
+
+/** Unlike `pipeline`, this requests a chunk only when the kernel has taken the last one, which may then be freed. */
+async function writeBody(outgoing: ClientRequest, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  for await (const chunk of chunks) {
+    await new Promise<void>((resolve, reject) => {
+      outgoing.write(chunk, (error) => (error ? reject(error) : resolve()));
+    });
+  }
+  outgoing.end();
 }

@@ -11,7 +11,7 @@ import { messagesToSend } from "./channel-choice.ts";
 import { Peer } from "./peer.ts";
 import { PeerLink } from "./peer-link.ts";
 import { Pipeline } from "./pipeline.ts";
-import type { PeerTransportOptions } from "./ports.ts";
+import type { PeerTransportOptions, ReadDatabase } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamType } from "./streams/stream-codec.ts";
@@ -81,11 +81,8 @@ export class PeerTransport implements PeerDirectory {
     for (const peer of touched) peer.flush();
   }
 
-  /**
-   * Sends a snapshot in its own request and reports the result to the sink.
-   * @param database Produces the v3 data as a bbolt file when the transfer begins.
-   */
-  sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void {
+  /** Sends a snapshot in its own request and reports the result to the sink. */
+  sendSnapshot(m: Message, database: ReadDatabase): void {
     const peer = this.#peers.get(m.to);
     // The sink must not be called synchronously.
     if (peer === undefined) queueMicrotask(() => this.#context.sink.reportSnapshot(m.to, "failed"));

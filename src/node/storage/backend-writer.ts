@@ -10,6 +10,7 @@ import { attempt, configureWriter, createEmpty, openFile, PAGE_BYTES } from "./s
 import { FileWriter } from "./sqlite-writer.ts";
 import {
   BARRIER,
+  BARRIER_CHECKPOINTED,
   BARRIER_STATE,
   BARRIER_WAIT_MS,
   markReady,
@@ -27,6 +28,8 @@ import {
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 /** Even the smallest commit logs a page of each table and of the index. */
 const COMMIT_BYTES = 3 * PAGE_BYTES;
+/** A full checkpoint waits this long for older readers. That is enough for the main thread's reads, but not for a view. */
+const READERS_WAIT_MS = 100;
 
 interface OpenFile {
   readonly db: Database.Database;
@@ -113,6 +116,8 @@ export class BackendWriter {
         this.#defragment(db, command.call);
         break;
       case "view":
+        if (command.shouldCheckpoint && checkpointFully(db))
+          Atomics.store(new Int32Array(command.barrier), BARRIER_CHECKPOINTED, 1);
         this.#waitForView(new Int32Array(command.barrier));
         break;
       case "close":
@@ -199,4 +204,13 @@ export class BackendWriter {
     this.#send({ type: "failed", failure });
     return failure;
   }
+}
+
+/** Copies the whole log into the file. @returns false if an older reader prevents that. */
+function checkpointFully(db: Database.Database): boolean {
+  const usualWaitMs = Number(db.pragma("busy_timeout", { simple: true }));
+  db.pragma(`busy_timeout = ${READERS_WAIT_MS}`);
+  const isBlocked = db.pragma("wal_checkpoint(FULL)", { simple: true }) !== 0;
+  db.pragma(`busy_timeout = ${usualWaitMs}`);
+  return !isBlocked;
 }

@@ -9,6 +9,9 @@
  */
 import type { EnvironmentError } from "#lib/errors.ts";
 
+/** The version of the SQLite schema. Members send each other their files only if they have the same version. */
+export const SQLITE_FORMAT = 1;
+
 export const KEY_BUCKET = "key";
 /** All buckets except `key`. */
 export const BUCKETS = [
@@ -90,9 +93,10 @@ export interface Backend {
   makeDurable(): Promise<number>;
   /**
    * Commits, and returns a view that later writes do not affect. The caller must close it.
+   * @param isForPeer Spends a checkpoint, so that `sqliteFile` usually needs no copy.
    * @throws RefusedError too_many_views
    */
-  takeView(): BackendView;
+  takeView(isForPeer?: boolean): BackendView;
   /** The number of open views. */
   readonly viewCount: number;
   /**
@@ -113,6 +117,11 @@ export interface BackendView {
    * @throws EnvironmentError backend_read, disk_full.
    */
   bboltFile(): Promise<BboltStream>;
+  /**
+   * Streams the SQLite file, including its free pages. Only a backend in SQLite has this method.
+   * @throws EnvironmentError disk_full, view_too_old …, also while it streams.
+   */
+  sqliteFile?(): Promise<SqliteStream>;
   /** The CRC-32C for Maintenance.Hash. It covers everything except `consistent_index` and `term`. */
   hash(): Promise<number>;
   /**
@@ -124,6 +133,12 @@ export interface BackendView {
   hashKv(revision: number, compactRevision: number, isCompaction?: boolean): Promise<number>;
   /** Idempotent. */
   close(): void;
+}
+
+export interface SqliteStream {
+  /** If set, `chunks` reads the backend's own file, so the view must stay open. Otherwise it reads a copy. */
+  readonly isInPlace: boolean;
+  readonly chunks: AsyncIterable<Uint8Array>;
 }
 
 export interface BboltStream {

@@ -4,7 +4,7 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { type BboltDatabase } from "#etcd/bbolt/database.ts";
 import { readBbolt } from "#etcd/bbolt/reader.ts";
@@ -42,7 +42,7 @@ const MARK = "v3-database";
 
 /** The database that came with the snapshot of an index (etcd `snap/db.go`). */
 const receivedPath = (folder: string, index: number): string => join(folder, `${paddedHex(index)}.snap.db`);
-/** The received database, converted to our format. */
+/** The received database in our format, either converted or sent that way, and checked. */
 const preparedPath = (folder: string, index: number): string =>
   join(folder, `${paddedHex(index)}.snap.sqlite`);
 const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
@@ -56,11 +56,22 @@ export async function openBackend(options: OpenBackendOptions, log: LogState): P
   try {
     const backend = await find(options, log);
     removeOlder(folder, newestGeneration(folder));
-    for (const prepared of filesEnding(".snap.sqlite", folder)) await rm(prepared, { force: true });
+    await removePrepared(folder, log.snapshotIndex);
     await leaveMark(folder);
     return backend;
   } catch (error) {
     throw sqliteFailure(folder, error);
+  }
+}
+
+/**
+ * Keeps only the files that came in our format with a later snapshot. The log may already have that snapshot's mark,
+ * and the next start needs the file if the commit index passes the mark before the database does.
+ */
+async function removePrepared(folder: string, snapshotIndex: number): Promise<void> {
+  for (const path of filesEnding(".snap.sqlite", folder)) {
+    const index = Number.parseInt(basename(path), 16);
+    if (index <= snapshotIndex || existsSync(receivedPath(folder, index))) await rm(path, { force: true });
   }
 }
 

@@ -18,6 +18,7 @@ import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
 import { ThreadCalls } from "./thread-calls.ts";
+import { RawFile } from "./transfer/raw-file.ts";
 import { ValueCache } from "./value-cache.ts";
 import { WriterHost } from "./writer-host.ts";
 import {
@@ -101,6 +102,8 @@ export class SqliteBackend implements Backend {
   #generation: number;
   #db: Database.Database;
   #file: FileContents;
+  /** Opened for the first view for a peer. */
+  #rawFile: RawFile | undefined;
   readonly #values = new ValueCache<RevisionKey>(VALUE_CACHE_BYTES);
   readonly #recent = new RevisionCache(REVISION_CACHE_BYTES);
   readonly #items = new Map<string, Item>();
@@ -276,7 +279,7 @@ export class SqliteBackend implements Backend {
   }
 
   /** @throws RefusedError too_many_views */
-  takeView(): BackendView {
+  takeView(isForPeer = false): BackendView {
     if (this.#views.size >= VIEWS_MAX)
       throw new RefusedError("too_many_views", `${VIEWS_MAX} views of the v3 database are open`, {
         advice: "try again when one has closed",
@@ -292,9 +295,10 @@ export class SqliteBackend implements Backend {
       else new Int32Array(barrier)[BARRIER_STATE] = BARRIER.ended;
     }
     const data = { folder: this.#options.folder, barrier };
-    const view: SqliteView = new SqliteView(data, thread, () => this.#views.delete(view));
+    if (isForPeer) this.#rawFile ??= RawFile.tryOpen(this.path);
+    const view: SqliteView = new SqliteView(data, thread, this.#rawFile, () => this.#views.delete(view));
     this.#views.add(view);
-    if (thread === "own") this.#writer.send({ type: "view", barrier });
+    if (thread === "own") this.#writer.send({ type: "view", barrier, shouldCheckpoint: isForPeer });
     return view;
   }
 
@@ -337,12 +341,18 @@ export class SqliteBackend implements Backend {
     this.#db.close();
     this.#writer.send({ type: "close" });
     await this.#ended.promise;
+    this.#releaseRawFile();
     if (this.#isReplaced) removeGeneration(this.#options.folder, this.#generation);
   }
 
   #openFile(): [Database.Database, FileContents] {
     const db = openFile(this.path, "read");
     return [db, new FileContents(db, this.path)];
+  }
+
+  #releaseRawFile(): void {
+    this.#rawFile?.release();
+    this.#rawFile = undefined;
   }
 
   /** Whether a pending transaction deletes the revision, which the file may still contain. */
@@ -378,6 +388,7 @@ export class SqliteBackend implements Backend {
     const generation = Atomics.load(this.#shared.words, WORD.generation);
     if (generation !== this.#generation) {
       this.#generation = generation;
+      this.#releaseRawFile();
       if (this.#db.open) {
         this.#db.close();
         [this.#db, this.#file] = this.#openFile();

@@ -10,7 +10,13 @@ import Database from "better-sqlite3";
 import { assert, must } from "#lib/assert.ts";
 import { latin1Of } from "#lib/bytes/latin1.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
+import {
+  type Bucket,
+  type BucketEntry,
+  type RevisionId,
+  SQLITE_FORMAT,
+  type StoredRevision,
+} from "./backend.ts";
 import type { Contents, RevisionSize } from "./contents.ts";
 import { damaged, sqliteFailure } from "./sqlite-failure.ts";
 
@@ -18,8 +24,8 @@ export const PAGE_BYTES = 4096;
 
 /** "quor", stored in the file header. */
 const APPLICATION_ID = 0x7175_6f72;
-const FORMAT = 1;
 
+/** A member rejects a received file unless its schema has exactly this text. A change needs a new `SQLITE_FORMAT`. */
 const SCHEMA = `
   CREATE TABLE revision (
     number INTEGER PRIMARY KEY,
@@ -84,15 +90,20 @@ export function createFile(path: string): void {
     createEmpty(path);
     const db = new Database(path);
     try {
-      db.pragma(`page_size = ${PAGE_BYTES}`);
-      configureLoader(db);
-      db.pragma(`application_id = ${APPLICATION_ID}`);
-      db.pragma(`user_version = ${FORMAT}`);
-      db.exec(SCHEMA);
+      initializeFile(db);
     } finally {
       db.close();
     }
   });
+}
+
+/** Gives an empty database its header and schema. */
+export function initializeFile(db: Database.Database): void {
+  db.pragma(`page_size = ${PAGE_BYTES}`);
+  configureLoader(db);
+  db.pragma(`application_id = ${APPLICATION_ID}`);
+  db.pragma(`user_version = ${SQLITE_FORMAT}`);
+  db.exec(SCHEMA);
 }
 
 /** @throws EnvironmentError backend_damaged, backend_newer … */
@@ -132,10 +143,10 @@ export function configureLoader(db: Database.Database): void {
 function checkFormat(db: Database.Database, path: string): void {
   const pragma = (name: string): number => Number(db.pragma(name, { simple: true }));
   if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not a quorate database");
-  if (pragma("user_version") !== FORMAT)
+  if (pragma("user_version") !== SQLITE_FORMAT)
     throw new EnvironmentError(
       "newer_database",
-      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${FORMAT}`,
+      `v3 database ${path}: it has format ${pragma("user_version")}, but this version supports format ${SQLITE_FORMAT}`,
       { advice: "upgrade quorate" },
     );
 }

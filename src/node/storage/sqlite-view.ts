@@ -5,11 +5,14 @@ import { join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
-import type { BackendView, BboltStream } from "./backend.ts";
+import type { BackendView, BboltStream, SqliteStream } from "./backend.ts";
+import { generationPath } from "./generations.ts";
 import { sqliteFailure } from "./sqlite-failure.ts";
 import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
+import { markStandalone } from "./transfer/file-header.ts";
+import type { RawFile } from "./transfer/raw-file.ts";
 import { type ViewCommand, type ViewData, ViewReader, type ViewRequest } from "./view-reader.ts";
-import { BARRIER, BARRIER_STATE } from "./writer-protocol.ts";
+import { BARRIER, BARRIER_CHECKPOINTED, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
 const CHUNK_BYTES = 512 * 1024;
 
@@ -19,14 +22,16 @@ export class SqliteView implements BackendView {
   readonly #send: (command: ViewCommand) => void;
   readonly #calls = new ThreadCalls<number>();
   readonly #onClose: () => void;
+  readonly #rawFile: RawFile | undefined;
   #isClosed = false;
   #failure: EnvironmentError | undefined;
 
   /**
    * @param data The writer pauses at its barrier until the view has started its read transaction.
    * @param thread For "main", the barrier must already be ready or ended.
+   * @param rawFile The backend's current file, if it has opened it. The view may turn out to be of a later generation.
    */
-  constructor(data: ViewData, thread: "own" | "main", onClose: () => void) {
+  constructor(data: ViewData, thread: "own" | "main", rawFile: RawFile | undefined, onClose: () => void) {
     this.#folder = data.folder;
     this.#barrier = new Int32Array(data.barrier);
     this.#onClose = onClose;
@@ -37,6 +42,7 @@ export class SqliteView implements BackendView {
       return;
     }
     const worker = startThread(import.meta.url, "view-thread", { workerData: data, name: "v3-view" });
+    this.#rawFile = rawFile?.retain();
     // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
     this.#send = (command) => worker.postMessage(command);
     worker.on("message", settle);
@@ -49,19 +55,19 @@ export class SqliteView implements BackendView {
     });
   }
 
-  /** Writes a temporary file and streams that, so that a slow receiver does not block SQLite's checkpoints. */
-  async bboltFile(): Promise<BboltStream> {
-    // Start-up removes leftover files with this prefix; see `write-file.ts`.
-    const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
-    try {
-      const size = await this.#call({ type: "bbolt", path });
-      const file = await open(path, "r");
-      await rm(path);
-      return { size, chunks: file.createReadStream({ highWaterMark: CHUNK_BYTES }) };
-    } catch (error) {
-      await rm(path, { force: true });
-      throw sqliteFailure(path, error);
-    }
+  bboltFile(): Promise<BboltStream> {
+    return this.#streamCopy("bbolt");
+  }
+
+  async sqliteFile(): Promise<SqliteStream> {
+    // The reply also shows that the writer has filled in the barrier.
+    const size = await this.#call({ type: "renew" });
+    const file = this.#rawFile;
+    const isInPlace =
+      Atomics.load(this.#barrier, BARRIER_CHECKPOINTED) === 1 &&
+      file?.path === generationPath(this.#folder, Atomics.load(this.#barrier, BARRIER_GENERATION));
+    const chunks = isInPlace ? this.#readInPlace(file, size) : (await this.#streamCopy("sqlite")).chunks;
+    return { isInPlace, chunks: markStandalone(chunks) };
   }
 
   hash(): Promise<number> {
@@ -79,7 +85,33 @@ export class SqliteView implements BackendView {
     Atomics.notify(this.#barrier, BARRIER_STATE);
     this.#send({ type: "close" });
     this.#calls.rejectAll(this.#failure ?? closed());
+    this.#rawFile?.release();
     this.#onClose();
+  }
+
+  /** Writes a temporary file and streams that, so that a slow receiver does not block SQLite's checkpoints. */
+  async #streamCopy(type: "bbolt" | "sqlite"): Promise<BboltStream> {
+    // Start-up removes leftover files with this prefix; see `write-file.ts`.
+    const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
+    try {
+      const size = await this.#call({ type, path });
+      const file = await open(path, "r");
+      await rm(path);
+      return { size, chunks: file.createReadStream({ highWaterMark: CHUNK_BYTES }) };
+    } catch (error) {
+      await rm(path, { force: true });
+      throw sqliteFailure(path, error);
+    }
+  }
+
+  async *#readInPlace(file: RawFile, size: number): AsyncGenerator<Uint8Array> {
+    for (let position = 0; position < size; position += CHUNK_BYTES) {
+      if (this.#isClosed) throw this.#failure ?? closed();
+      const chunk = await file.read(position, Math.min(CHUNK_BYTES, size - position));
+      // Only the view's read transaction keeps checkpoints out of the file, so it must have outlasted the read.
+      await this.#call({ type: "renew" });
+      yield chunk;
+    }
   }
 
   #call(request: ViewRequest): Promise<number> {

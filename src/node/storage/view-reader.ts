@@ -1,6 +1,6 @@
 /** The reading side of a view. It holds a read transaction at one commit and scans the database on request. */
 
-import { statfsSync } from "node:fs";
+import { statfsSync, statSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
@@ -10,7 +10,7 @@ import { bboltFileOf } from "./bbolt-contents.ts";
 import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";
 import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
-import { FileContents, openFile } from "./sqlite-file.ts";
+import { createEmpty, FileContents, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import type { ThreadReply } from "./thread-calls.ts";
 import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
@@ -20,9 +20,12 @@ export interface ViewData {
   readonly barrier: SharedArrayBuffer;
 }
 
-/** The reply is the size of the written bbolt file, or a hash. */
+/** The reply is the size of a file, or a hash. */
 export type ViewRequest =
-  | { readonly type: "bbolt"; readonly path: string }
+  /** Writes a copy in this format. */
+  | { readonly type: "bbolt" | "sqlite"; readonly path: string }
+  /** Keeps the view open for a transfer of the backend's own file, unless that costs too much disk space. */
+  | { readonly type: "renew" }
   | { readonly type: "hash" }
   | {
       readonly type: "hashKv";
@@ -36,7 +39,12 @@ export type ViewCommand = (ViewRequest & { readonly call: number }) | { readonly
 /** An idle view closes after this time, because SQLite's log grows while a view is open. */
 const IDLE_MS = 60_000;
 
-/** A bbolt file must leave this much disk space for the member's own writes. */
+/** During a transfer, SQLite's log may grow by this much, or by the size of the database if that is larger. */
+const LOG_GROWTH_BYTES_MAX = 256 * 1024 * 1024;
+/** A copy of the SQLite file can be cancelled after this many pages. */
+const COPY_PAGES = 1024;
+
+/** A snapshot must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
 const CLOSED = new EnvironmentError(
@@ -116,6 +124,9 @@ class FileView {
   readonly path: string;
   readonly #db: Database.Database;
   readonly #contents: FileContents;
+  readonly #beforeSlice: () => void;
+  readonly #bytes: number;
+  readonly #logBytesAtStart: number;
 
   constructor(path: string, beforeSlice: () => void) {
     this.path = path;
@@ -124,12 +135,19 @@ class FileView {
     // A read transaction takes its snapshot at its first read.
     this.#db.exec("BEGIN");
     this.#contents.get("meta", new Uint8Array(1));
+    this.#beforeSlice = beforeSlice;
+    this.#bytes = Number(this.#db.pragma("page_count", { simple: true })) * PAGE_BYTES;
+    this.#logBytesAtStart = this.#measureLog();
   }
 
   execute(request: ViewRequest): number | Promise<number> {
     switch (request.type) {
       case "bbolt":
         return writeBbolt(this.#contents, request.path);
+      case "sqlite":
+        return this.#writeSqlite(request.path);
+      case "renew":
+        return this.#renew();
       case "hash":
         return hashOf(this.#contents);
       case "hashKv":
@@ -142,24 +160,56 @@ class FileView {
   close(): void {
     this.#db.close();
   }
+
+  async #writeSqlite(path: string): Promise<number> {
+    await writeTemporary(path, this.#bytes, () => {
+      createEmpty(path);
+      // Closing the view ends the backup with a TypeError, which `beforeSlice` replaces.
+      return this.#db.backup(path, { progress: () => COPY_PAGES }).finally(this.#beforeSlice);
+    });
+    return this.#bytes;
+  }
+
+  #renew(): number {
+    checkFreeSpace(dirname(this.path), 0);
+    const growth = this.#measureLog() - this.#logBytesAtStart;
+    if (growth <= Math.max(LOG_GROWTH_BYTES_MAX, this.#bytes)) return this.#bytes;
+    throw new EnvironmentError(
+      "view_too_old",
+      `the log of ${this.path} has grown by ${growth} bytes during the transfer`,
+    );
+  }
+
+  /** The log is missing once a defragmentation has replaced the file. */
+  #measureLog(): number {
+    return statSync(`${this.path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+  }
 }
 
 /** Returns the file size. The file is temporary, so it is not synced. */
 async function writeBbolt(contents: FileContents, path: string): Promise<number> {
   const { size, chunks } = bboltFileOf(contents);
-  const { bavail, bsize } = statfsSync(dirname(path));
-  if (bavail * bsize < size + FREE_BYTES_MIN) {
-    throw new EnvironmentError(
-      "disk_full",
-      `not enough space in ${dirname(path)} for a snapshot of ${size} bytes: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` +
-        "for the member",
-    );
-  }
+  await writeTemporary(path, size, () => writeFile(path, chunks(), { flag: "wx", mode: 0o600 }));
+  return size;
+}
+
+async function writeTemporary(path: string, size: number, write: () => Promise<unknown>): Promise<void> {
+  checkFreeSpace(dirname(path), size);
   try {
-    await writeFile(path, chunks(), { flag: "wx", mode: 0o600 });
-    return size;
+    await write();
   } catch (error) {
     await rm(path, { force: true });
     throw error;
   }
+}
+
+function checkFreeSpace(folder: string, size: number): void {
+  const { bavail, bsize } = statfsSync(folder);
+  if (bavail * bsize >= size + FREE_BYTES_MIN) return;
+  const snapshot = size === 0 ? "sending a snapshot" : `a snapshot of ${size} bytes`;
+  throw new EnvironmentError(
+    "disk_full",
+    `not enough space in ${folder} for ${snapshot}: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` +
+      "for the member",
+  );
 }

@@ -18,7 +18,7 @@ export type WriterCommand =
   | { readonly type: "sync"; readonly call: number }
   | { readonly type: "defragment"; readonly call: number }
   /** Pauses the writer until a view has started its read transaction at the current commit. */
-  | { readonly type: "view"; readonly barrier: SharedArrayBuffer }
+  | { readonly type: "view"; readonly barrier: SharedArrayBuffer; readonly shouldCheckpoint: boolean }
   | { readonly type: "close" };
 
 export type WriterMessage =
@@ -65,11 +65,13 @@ export const BARRIER = {
   /** The view was closed or could not be opened. */
   ended: 3,
 } as const;
-/** Indexes into a barrier's two 32-bit words. */
+/** Indexes into a barrier's three 32-bit words. */
 export const BARRIER_STATE = 0;
 export const BARRIER_GENERATION = 1;
+/** 1 if the file has all commits without its log. No checkpoint can then change the file while the view is open. */
+export const BARRIER_CHECKPOINTED = 2;
 
-export const createBarrier = (): SharedArrayBuffer => new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
+export const createBarrier = (): SharedArrayBuffer => new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT);
 
 /** Tells the view which generation to open. @returns false if the view is already closed. */
 export function markReady(barrier: Int32Array, generation: number): boolean {

@@ -211,3 +211,15 @@ test("the number of uninstalled databases is bounded", async () => {
   expect(indexes(".snap.db")).toEqual([5, 32, 33, 34, 35, 36, 37, 38, 39]);
   expect(indexes(".snap.sqlite")).toEqual([31, 32, 33, 34, 35, 36, 37, 38, 39]);
 });
+
+test("a database in our format gets its name only after its check, and is purged if it is never installed", async () => {
+  const directory = newFolder();
+  const folder = await SnapshotFolder.open(directory, silentLogger);
+  const reject = (path: string): Promise<void> => Promise.reject(new Error(readFileSync(path, "utf8")));
+  await expect(folder.savePrepared(7, chunks("not ", "valid"), reject)).rejects.toThrow("not valid");
+  expect(readdirSync(directory)).toEqual([]);
+  for (const index of [7, 9]) await folder.savePrepared(index, chunks("x"), () => Promise.resolve());
+  folder.markRecorded(8);
+  await folder.purge(5);
+  expect(readdirSync(directory)).toEqual(["0000000000000009.snap.sqlite"]);
+});

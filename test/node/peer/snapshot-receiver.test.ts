@@ -32,7 +32,7 @@ async function receiving(sink: Recorder): Promise<{ readonly port: number; reado
   const receiver = new SnapshotReceiver(local, 1024 * 1024);
   const server = createServer((incoming, response) => {
     const answer = async (): Promise<void> => {
-      const received = receiver.receive(incoming);
+      const received = receiver.receive(incoming, "bbolt");
       begun += 1;
       sink.changed();
       const { status, text } = await received;

@@ -7,6 +7,7 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
@@ -261,6 +262,19 @@ describe("a database received with a snapshot", () => {
     await prepareReceived(options(folder), 300);
     expect(await visit(folder, { isNew: false, snapshotIndex: 12 }, state)).toEqual([8, 12]);
     expect(files(folder)).toEqual(["000000000000012c.snap.db", FIRST]);
+  });
+
+  test("is kept for a later start if it came in our format, until the log has passed its snapshot", async () => {
+    const folder = snapFolder();
+    await visit(folder, NONE, fill(9, 12));
+    for (const index of [200, 300]) {
+      await writeBbolt(received(folder, index), fill(200, index));
+      await prepareReceived(options(folder), index);
+      await rm(received(folder, index));
+    }
+    expect(await visit(folder, { isNew: false, snapshotIndex: 12 }, state)).toEqual([8, 12]);
+    expect(await visit(folder, { isNew: false, snapshotIndex: 300 }, state)).toEqual([199, 300]);
+    expect(files(folder)).toEqual([SECOND]);
   });
 
   test("is refused with an error for the sender if it is damaged or too old", async () => {

@@ -2,7 +2,7 @@
  * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, and so are child
  * processes, so that every operation happens where `folderStorage` sees it.
  */
-import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
@@ -83,6 +83,7 @@ async function startMember(): Promise<{ dataDir: string; snap: string; member: S
 /** The first start completes or undoes what was interrupted, and the second shows that it left a sound directory. */
 async function restartTwice(dataDir: string): Promise<V3State> {
   const first = await readMember(dataDir);
+  expect(readdirSync(join(dataDir, "member/snap")).filter((name) => name.startsWith("tmp"))).toEqual([]);
   expect(await readMember(dataDir)).toEqual(first);
   return first;
 }
@@ -140,13 +141,35 @@ test("cutting the log loses no acknowledged write at any step", async () => {
   expect(steps).toMatch(/removed member\/snap\/.*\.snap/);
 });
 
-test("a leader's snapshot is installed completely or not at all", async () => {
+test.for(["bbolt", "sqlite"] as const)(
+  "a leader's %s snapshot is installed completely or not at all",
+  async (format) => {
+    const steps = await crashRunning(async (member) => {
+      const missed = [{ put: putOf("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
+      await member.receiveSnapshot(missed, random.below(5), format);
+      await member.write(...drawSome(1));
+    });
+    expect(steps).toMatch(/created member\/snap\/v3-0+2\.sqlite/);
+  },
+);
+
+test.for([
+  ["in place", true],
+  ["as a copy", false],
+] as const)("a leader that sends its SQLite file %s loses nothing at any step", async ([, isInPlace]) => {
   const steps = await crashRunning(async (member) => {
-    const missed = [{ put: putOf("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
-    await member.receiveSnapshot(missed, random.below(5));
-    await member.write(...drawSome(1));
+    // Only a view on its own thread reads in place.
+    vi.mocked(isUpgraded).mockReturnValue(!isInPlace);
+    const view = member.machine.backend.takeView(true);
+    const stream = await view.sqliteFile?.();
+    vi.mocked(isUpgraded).mockReturnValue(true);
+    expect(stream?.isInPlace).toBe(isInPlace);
+    for await (const _ of stream?.chunks ?? []) await member.write(...drawSome(1));
+    view.close();
   });
-  expect(steps).toMatch(/created member\/snap\/v3-0+2\.sqlite/);
+  expect(steps).toMatch(
+    isInPlace ? /changed member\/snap\/v3-0+1\.sqlite(?!-)/ : /created member\/snap\/tmp-/,
+  );
 });
 
 test("defragmenting a running member loses nothing at any step", async () => {

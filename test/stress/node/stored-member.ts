@@ -3,6 +3,8 @@
  * keeps a model of what it has acknowledged.
  */
 
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { openWal } from "#etcd/wal/wal.ts";
@@ -10,10 +12,13 @@ import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { type MemberData, openData } from "#node/member/data/open-data.ts";
+import { saveReceived } from "#node/member/data/save-received.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
+import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
+import { importBbolt } from "#node/storage/import-bbolt.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import {
@@ -25,6 +30,7 @@ import {
   type V3State,
 } from "#test/node/state/support/v3-model.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
+import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { copyOf, openV3, V3_OPTIONS } from "#test/support/v3-state.ts";
 import {
   decodeInternalRaftRequest,
@@ -93,6 +99,13 @@ export async function readMember(dataDir: string, ...flags: string[]): Promise<V
   }
 }
 
+async function convertToSqlite(bbolt: Uint8Array): Promise<Uint8Array> {
+  const folder = temporaryFolder();
+  writeFileSync(join(folder, "bbolt"), bbolt);
+  await importBbolt(join(folder, "bbolt"), join(folder, "sqlite"));
+  return readFileSync(join(folder, "sqlite"));
+}
+
 export class StoredMember {
   readonly model = new V3Model();
   machine: V3Machine;
@@ -149,7 +162,7 @@ export class StoredMember {
   }
 
   /** Installs the snapshot of a leader that has also applied `requests`, and then run some slices of a compaction. */
-  async receiveSnapshot(requests: readonly Request[], slices: number): Promise<void> {
+  async receiveSnapshot(requests: readonly Request[], slices: number, format: DatabaseFormat): Promise<void> {
     const leader = openV3(copyOf(this.machine.backend));
     for (const request of requests) {
       this.#index += 1;
@@ -157,8 +170,9 @@ export class StoredMember {
       this.model.apply(request);
     }
     for (let slice = 0; slice < slices; slice += 1) leader.kv.compactSlice(1);
-    await this.#data.snapshots.saveDatabase(this.#index, ReadableStream.from([await takeSnapshot(leader)]));
-    await this.#data.databases.received(this.#index);
+    const bbolt = await takeSnapshot(leader);
+    const file = format === "sqlite" ? await convertToSqlite(bbolt) : bbolt;
+    await saveReceived(this.#data, this.#index, ReadableStream.from([file]), format);
     const installed = await this.#store(this.#snapshot(), []);
     await this.machine.backend.close();
     this.machine = must(installed, () => "no database was installed");

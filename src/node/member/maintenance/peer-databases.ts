@@ -1,14 +1,20 @@
 /**
  * Holds the v3 part of snapshots for peers: a view of the backend at exactly the snapshot's index. A view stays open
- * while its snapshot may be sent or is being sent.
+ * while its snapshot may be sent, and while a transfer reads it.
  */
 
+import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { isUpgraded } from "#lib/start-thread.ts";
 import type { Backend, BackendView } from "#node/storage/backend.ts";
+
+/** A file with a smaller share of used pages is sent as bbolt, because converting that is cheaper than sending the rest. */
+const USED_SHARE_MIN = 1 / 3;
 
 interface Held {
   readonly view: BackendView;
+  readonly prefersSqlite: boolean;
   readers: number;
   isDropped: boolean;
 }
@@ -24,8 +30,11 @@ export class PeerDatabases {
   /** Pairs the backend's current state with the snapshot at `index`. */
   take(index: number, backend: Backend): void {
     this.drop(index);
+    // After an upgrade, a view runs on the main thread, which the sync of an SQLite copy would block.
+    const prefersSqlite = backend.sizeInUse >= USED_SHARE_MIN * backend.size && !isUpgraded();
     try {
-      this.#held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
+      const view = backend.takeView(prefersSqlite);
+      this.#held.set(index, { view, prefersSqlite, readers: 0, isDropped: false });
     } catch (error) {
       // Too many views are open, or no thread can be started. Raft retries the snapshot.
       if (error instanceof InvariantError) throw error;
@@ -42,8 +51,8 @@ export class PeerDatabases {
     if (held.readers === 0) held.view.close();
   }
 
-  /** Streams the database file for the snapshot at `index`. @throws EnvironmentError */
-  async *read(index: number): AsyncGenerator<Uint8Array> {
+  /** Implements `ReadDatabase` for the snapshot at `index`. @throws EnvironmentError */
+  async *read(index: number, offerSqlite: () => Promise<boolean>): AsyncGenerator<Uint8Array> {
     const held = this.#held.get(index);
     if (held === undefined) {
       throw new EnvironmentError(
@@ -51,13 +60,24 @@ export class PeerDatabases {
         `the database for the snapshot at index ${index} was already released`,
       );
     }
+    const { view } = held;
+    let isReading = true;
+    const release = (): void => {
+      if (!isReading) return;
+      isReading = false;
+      held.readers -= 1;
+      if (held.isDropped && held.readers === 0) view.close();
+    };
     held.readers += 1;
     try {
-      const { chunks } = await held.view.bboltFile();
-      yield* chunks;
+      const { chunks, isInPlace } =
+        held.prefersSqlite && view.sqliteFile !== undefined && (await offerSqlite())
+          ? await view.sqliteFile()
+          : { ...(await view.bboltFile()), isInPlace: false };
+      if (!isInPlace) release();
+      yield* freeAfterUse(chunks);
     } finally {
-      held.readers -= 1;
-      if (held.isDropped && held.readers === 0) held.view.close();
+      release();
     }
   }
 

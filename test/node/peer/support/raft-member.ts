@@ -235,7 +235,7 @@ export class RaftMember implements PeerSink {
 
   async saveDatabase(_snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void> {
     const chunks: Uint8Array[] = [];
-    for await (const chunk of body) chunks.push(chunk);
+    for await (const chunk of body) chunks.push(Buffer.from(chunk));
     this.database = Buffer.concat(chunks);
   }
 }

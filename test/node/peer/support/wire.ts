@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink, PeerTransportOptions } from "#node/peer/ports.ts";
+import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { PeerTransport } from "#node/peer/transport.ts";
 import { type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
@@ -23,6 +24,8 @@ export class Recorder implements PeerSink {
   readonly snapshots: string[] = [];
   readonly removed: Set<bigint> = new Set();
   readonly databases: Map<number, Uint8Array> = new Map();
+  /** The format of each transfer that began. */
+  readonly formats: DatabaseFormat[] = [];
   removedSelfTimes = 0;
   /** The error that `saveDatabase` throws. */
   diskError: Error | undefined = undefined;
@@ -53,11 +56,16 @@ export class Recorder implements PeerSink {
     this.changed();
   }
 
-  async saveDatabase(snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void> {
+  async saveDatabase(
+    snapshotIndex: number,
+    body: AsyncIterable<Uint8Array>,
+    format: DatabaseFormat,
+  ): Promise<void> {
+    this.formats.push(format);
     const chunks: Uint8Array[] = [];
     for await (const chunk of body) {
       if (this.diskError !== undefined) throw this.diskError;
-      chunks.push(chunk);
+      chunks.push(Buffer.from(chunk));
     }
     this.databases.set(snapshotIndex, Buffer.concat(chunks));
   }

@@ -3,6 +3,7 @@ import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { must } from "#lib/assert.ts";
 import { httpStatusOf } from "#node/api/v3/gateway/http-status.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
 import { MessageType, message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
 import { METHODS } from "#test/support/api-methods.ts";
@@ -183,6 +184,8 @@ const PEER_ROUTES: HttpTable = [
     { ...PEER, body: encodeMessage(message(MessageType.heartbeatResp, 1n, 2n, 1)), refusal: 500 },
   ],
   ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), refusal: 400 }],
+  [`GET ${SNAPSHOT_PATHS.sqlite}`, PEER],
+  [`POST ${SNAPSHOT_PATHS.sqlite}`, { ...PEER, body: Buffer.alloc(8), refusal: 400 }],
   ["GET /raft/probing", PEER],
   ["GET /raft/stream/message/1", { ...PEER, refusal: 404 }],
   ["GET /raft/stream/msgapp/1", { ...PEER, refusal: 404 }],

@@ -1,0 +1,20 @@
+/** Stores the database that comes with a leader's snapshot, so that `Databases.install` can switch to it. */
+import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
+import { checkReceived } from "#node/storage/transfer/check-received.ts";
+import type { MemberData } from "./open-data.ts";
+
+/** @throws RefusedError, EnvironmentError, or any error from `body`. The caller reports it to the sender. */
+export async function saveReceived(
+  { snapshots, databases }: Pick<MemberData, "snapshots" | "databases">,
+  index: number,
+  body: AsyncIterable<Uint8Array>,
+  format: DatabaseFormat,
+): Promise<void> {
+  if (format === "sqlite") {
+    // Unlike etcd, a node waits long enough for its response, so the check ends before Raft sees the snapshot.
+    await snapshots.savePrepared(index, body, (path) => checkReceived({ path, index }));
+    return;
+  }
+  await snapshots.saveDatabase(index, body);
+  await databases.received(index);
+}

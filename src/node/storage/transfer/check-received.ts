@@ -1,0 +1,115 @@
+/** Checks an SQLite file from another member, which must be one that this version could have written. */
+import { once } from "node:events";
+import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import Database from "better-sqlite3";
+import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
+import { isUpgraded, startThread } from "#lib/start-thread.ts";
+import { BUCKETS, type RevisionId } from "../backend.ts";
+import { consistentIndexOf } from "../consistent-index.ts";
+import { compareRevisions } from "../revision-key.ts";
+import { FileContents, initializeFile, PAGE_BYTES } from "../sqlite-file.ts";
+import { HEADER_BYTES, isStandalone } from "./file-header.ts";
+
+export interface ReceivedFile {
+  readonly path: string;
+  /** The index of the snapshot that the file came with. */
+  readonly index: number;
+}
+
+const SETTINGS = ["application_id", "user_version", "page_size", "encoding", "auto_vacuum"];
+/** The limit is far above the number of our tables and indexes. */
+const SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY name LIMIT 100";
+
+/** JavaScript must be able to represent each number, also after a scan has doubled `sub`. */
+const INVALID_REVISION = `SELECT 1 FROM revision WHERE number NOT BETWEEN 1 AND ${2 ** 52}
+  OR main NOT BETWEEN 0 AND ${Number.MAX_SAFE_INTEGER} OR sub NOT BETWEEN 0 AND ${2 ** 52 - 1}
+  OR tombstone NOT IN (0, 1)`;
+const INVALID_ITEM = `SELECT 1 FROM item WHERE length(key) = 0 OR bucket NOT IN (${BUCKETS.map(() => "?").join()})`;
+
+/**
+ * Reads the whole file on its own thread, except after an upgrade. It does not change the file.
+ * @throws RefusedError database_invalid, or a system error.
+ */
+export async function checkReceived(file: ReceivedFile): Promise<void> {
+  const defect = isUpgraded() ? findDefect(file) : await findDefectOnThread(file);
+  if (defect === undefined) return;
+  throw new RefusedError(
+    "database_invalid",
+    `the database received with the snapshot at index ${file.index} ${defect}`,
+  );
+}
+
+async function findDefectOnThread(workerData: ReceivedFile): Promise<string | undefined> {
+  const worker = startThread(import.meta.url, "check-thread", { workerData, name: "v3-check" });
+  const [defect] = (await once(worker, "message")) as [string | undefined];
+  return defect;
+}
+
+/** The work of `checkReceived`, on the calling thread. @returns the rest of a sentence about the database. */
+export function findDefect(file: ReceivedFile): string | undefined {
+  if (!isStandalone(readHeader(file.path))) return "has an unexpected header";
+  const db = new Database(file.path, { readonly: true, fileMustExist: true });
+  try {
+    // SQLite recommends both for files from elsewhere (https://sqlite.org/security.html).
+    db.pragma("trusted_schema = OFF");
+    db.pragma("cell_size_check = ON");
+    db.exec("BEGIN");
+    return findStructureDefect(db, file) ?? findContentDefect(db, file);
+  } catch (error) {
+    if (!codeOf(error).startsWith("SQLITE_")) throw error;
+    return `cannot be read: ${messageOf(error)}`;
+  } finally {
+    db.close();
+  }
+}
+
+function findStructureDefect(db: Database.Database, { path }: ReceivedFile): string | undefined {
+  // The schema comes first, because every other query could run a view or an expression from the file.
+  if (!isDeepStrictEqual(describeSchema(db), describeOwnSchema())) return "has an unexpected schema";
+  const bytes = Number(db.pragma("page_count", { simple: true })) * PAGE_BYTES;
+  const { size } = statSync(path);
+  if (size !== bytes) return `has ${size} bytes instead of ${bytes}`;
+  const verdict = String(db.pragma("integrity_check(1)", { simple: true }));
+  return verdict === "ok" ? undefined : `is damaged: ${verdict.replaceAll("\n", " ")}`;
+}
+
+function findContentDefect(db: Database.Database, { path, index }: ReceivedFile): string | undefined {
+  const contents = new FileContents(db, path);
+  const held = consistentIndexOf(contents);
+  if (held < index) return `is at entry ${held}`;
+  if (db.prepare(INVALID_ITEM).get(...BUCKETS) !== undefined) return "has an invalid item";
+  if (db.prepare(INVALID_REVISION).get() !== undefined) return "has an invalid revision";
+  let last: RevisionId = { main: 0, sub: 0 };
+  for (const revision of contents.revisionSizes()) {
+    if (compareRevisions(last, revision) >= 0)
+      return `has the revision ${revision.main}/${revision.sub} after ${last.main}/${last.sub}`;
+    last = revision;
+  }
+  return undefined;
+}
+
+function describeSchema(db: Database.Database): unknown[] {
+  return [...SETTINGS.map((name) => db.pragma(name, { simple: true })), ...db.prepare(SCHEMA).all()];
+}
+
+function describeOwnSchema(): unknown[] {
+  const db = new Database(":memory:");
+  try {
+    initializeFile(db);
+    return describeSchema(db);
+  } finally {
+    db.close();
+  }
+}
+
+function readHeader(path: string): Uint8Array {
+  const header = new Uint8Array(HEADER_BYTES);
+  const descriptor = openSync(path, "r");
+  try {
+    readSync(descriptor, header);
+    return header;
+  } finally {
+    closeSync(descriptor);
+  }
+}
