@@ -52,11 +52,11 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
   const startedAt = performance.now();
   let started = 0;
   const repeat = async (): Promise<void> => {
-    while (performance.now() - startedAt < seconds * 1000) {
+    do {
       const bootstrapStartedAt = performance.now();
       await bootstrap(frontEnds, started++);
       times.push(performance.now() - bootstrapStartedAt);
-    }
+    } while (performance.now() - startedAt < seconds * 1000);
   };
   const stuck = Promise.withResolvers<never>();
   const giveUp = (): void =>
@@ -64,8 +64,8 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
       new EnvironmentError("benchmark_failed", `${started - times.length} bootstraps never finished`),
     );
   const timer = setTimeout(giveUp, seconds * 1000 + FINISH_MS_MAX);
-  await Promise.race([Promise.all(Array.from({ length: concurrency }, repeat)), stuck.promise]);
-  clearTimeout(timer);
+  const finished = Promise.all(Array.from({ length: concurrency }, repeat));
+  await Promise.race([finished, stuck.promise]).finally(() => clearTimeout(timer));
   const elapsedMs = performance.now() - startedAt;
   const { user, system } = process.cpuUsage(cpuBefore);
   return {

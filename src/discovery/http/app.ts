@@ -29,8 +29,8 @@ import {
   version,
 } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
-import { serveSigned } from "./signed.ts";
-import { deleteKey, getDomain, getKey, getKeyAsPage, keyFailure, limitReads, putKey } from "./token.ts";
+import { serveSigned, wantsSigned } from "./signed.ts";
+import { deleteKey, keyFailure, limitReads, putKey, readKey } from "./token.ts";
 
 /** The check of `/health` writes to the registry, so the requests of this time share one. */
 const HEALTH_CACHE_MS = 1000;
@@ -48,14 +48,19 @@ export function createApp(services: HttpServices): App {
   app.use(keepGetResponse);
   app.onError((error, c) => plainFailure(services, c, error));
 
-  app.use("/new", (c, next) => browser.showCreated(c, next), observe(services, "new"));
   const create = createToken(services);
+  const asNew = (handle: HttpHandler): HttpHandler => browser.showCreated(observe(services, "new", handle));
   app
-    .on(["GET", "PUT", "POST"], "/new", (c) => (c.req.method === "HEAD" ? createOnly(c) : create(c)))
-    .all(createOnly);
+    .on(
+      ["GET", "PUT", "POST"],
+      "/new",
+      asNew((c) => (c.req.method === "HEAD" ? createOnly(c) : create(c))),
+    )
+    .all(asNew(createOnly));
 
-  app.use("/health", observe(services, "health"));
-  app.get("/health", health(healthCheck, discovery)).all(readOnly);
+  app
+    .get("/health", observe(services, "health", health(healthCheck, discovery)))
+    .all(observe(services, "health", readOnly));
   app.get("/readyz", readiness(discovery)).all(readOnly);
   app.get("/metrics", metricsPage(services)).all(readOnly);
   app.get("/version", version).all(readOnly);
@@ -103,19 +108,25 @@ function adminApi(services: HttpServices): App {
  */
 function discoveryProtocol(services: HttpServices, browser: BrowserPages): App {
   const app = new Hono<HttpEnv>();
-  app.use(observe(services, "token"));
-  app.onError((error, c) => keyFailure(services, c, error));
-  const signed = serveSigned(services);
+  const asKey = (handle: HttpHandler): HttpHandler => observe(services, "token", handle, keyFailure);
+  const otherMethods = allowOnlyOnKeys("GET, PUT, DELETE, HEAD");
   // GET /TOKEN, /TOKEN?signed, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
-  app.get("/*", limitReads(services), signed, getDomain(services), getKeyAsPage(services, browser), (c) =>
-    getKey(services, c),
-  );
+  app.get("/*", asKey(limitReads(services, (c) => readKey(services, browser, c))));
   // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
-  app.put("/*", (c) => putKey(services, c));
+  app.put(
+    "/*",
+    asKey((c) => putKey(services, c)),
+  );
   // POST /TOKEN?signed
-  app.post("/*", signed);
+  app.post(
+    "/*",
+    asKey((c) => (wantsSigned(c) ? serveSigned(services, c) : otherMethods(c))),
+  );
   // DELETE /TOKEN, /TOKEN/MEMBER
-  app.delete("/*", (c) => deleteKey(services, c));
-  app.all("/*", allowOnlyOnKeys("GET, PUT, DELETE, HEAD"));
+  app.delete(
+    "/*",
+    asKey((c) => deleteKey(services, c)),
+  );
+  app.all("/*", asKey(otherMethods));
   return app;
 }

@@ -28,12 +28,6 @@ export type HttpContext = Context<HttpEnv>;
 export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 export type HttpMiddleware = MiddlewareHandler<HttpEnv>;
 
-/** Assigning `c.res` alone would keep the headers of the old response. */
-export function replaceResponse(c: HttpContext, response: Response): void {
-  c.res = undefined;
-  c.res = response;
-}
-
 /** Returns undefined in tests that call the app without a socket. */
 export function bindingsOf(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.

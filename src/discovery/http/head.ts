@@ -2,7 +2,7 @@
  * Gives HEAD exactly the headers of GET, as etcd does. hono answers HEAD with a copy of the GET response that lacks
  * Content-Length and has lower-case header names. Node omits the body by itself, so the server sends the original.
  */
-import { type App, type HttpMiddleware, type NodeBindings, replaceResponse } from "./context.ts";
+import { type App, type HttpMiddleware, type NodeBindings } from "./context.ts";
 
 /** Like `app.fetch`, but returns the GET route's own response, including its body. */
 export async function fetchHead(
@@ -25,7 +25,9 @@ export const keepGetResponse: HttpMiddleware = (c, next) => {
   const passOn = async (): Promise<void> => {
     await next();
     keep(c.res);
-    replaceResponse(c, new Response(null));
+    // Assigning only the new response would keep the headers of the old one.
+    c.res = undefined;
+    c.res = new Response(null);
   };
   return passOn();
 };

@@ -58,10 +58,12 @@ export function keyNamesOf(path: string): readonly KeyName[] | undefined {
 }
 
 function mintedNames(path: string): readonly KeyName[] {
-  const [token = "", ...rest] = path.slice(1).split("/");
+  const end = path.indexOf("/", 1);
+  const key = end === -1 ? path : path.slice(0, end);
+  const token = key.slice(1);
   const kind = isMintedToken(token) ? "minted" : "signed";
   if (kind === "signed" && !isSignedToken(token)) return [];
-  return [{ token: token as Token, kind, key: `/${token}`, node: nodeOf(rest) }];
+  return [{ token: token as Token, kind, key, node: nodeOf(end === -1 ? undefined : path.slice(end + 1)) }];
 }
 
 function customNames(path: string): readonly KeyName[] {
@@ -72,7 +74,8 @@ function customNames(path: string): readonly KeyName[] {
     const token = segments.slice(0, count).join("/");
     // A minted token must have only one URL, because member IDs hash that URL.
     if (count < 1 || token.length > CUSTOM_TOKEN_LENGTH_MAX || isMintedToken(token)) return [];
-    return [{ token: token as Token, kind: "custom", key: `/${token}`, node: nodeOf(segments.slice(count)) }];
+    const rest = count < segments.length ? segments.slice(count).join("/") : undefined;
+    return [{ token: token as Token, kind: "custom", key: `/${token}`, node: nodeOf(rest) }];
   };
   const config = segments.indexOf("_config");
   if (config !== -1) return name(config);
@@ -92,13 +95,12 @@ export function customNameProblem(path: string): string | undefined {
     : undefined;
 }
 
-function nodeOf(rest: readonly string[]): NodeName {
-  const [first, second] = rest;
-  if (first === undefined) return { type: "directory" };
-  if (first === "_config" && rest.length === 1) return { type: "config" };
-  if (first === "_config" && second === "size" && rest.length === 2) return { type: "size" };
-  if (rest.length === 1 && isMemberId(first)) return { type: "member", id: first };
-  return { type: "none", name: rest.join("/") };
+/** @param rest The path below the token, without its leading slash. */
+function nodeOf(rest: string | undefined): NodeName {
+  if (rest === undefined) return { type: "directory" };
+  if (rest === "_config") return { type: "config" };
+  if (rest === "_config/size") return { type: "size" };
+  return isMemberId(rest) ? { type: "member", id: rest } : { type: "none", name: rest };
 }
 
 /** New members must spell the URL exactly as the registered members did. */

@@ -2,8 +2,10 @@
  * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
-import { once } from "node:events";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import type { Cluster } from "../rules/cluster.ts";
+import { answerFromHistory } from "../rules/poll-answer.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { abortResponse } from "./connection-loss.ts";
@@ -23,7 +25,7 @@ export async function answerPoll(
   c: HttpContext,
   key: KeyName,
   parameters: URLSearchParams,
-  readIndex: number,
+  read: { readonly cluster: Cluster; readonly index: number },
 ): Promise<Response> {
   if (key.node.type === "size" || key.node.type === "config") {
     throw new V2Refusal(
@@ -31,6 +33,12 @@ export async function answerPoll(
       "cannot wait for the size of a token, which never changes; remove wait=true",
     );
   }
+  const id = key.node.type === "member" ? key.node.id : undefined;
+  const waitIndex = waitIndexOf(parameters) || read.index + 1;
+  // Every member polls for its own registration, so half of all polls ask for a past event and need no waiter.
+  const past = answerFromHistory(read.cluster, id, waitIndex);
+  if (past.type === "event") return v2Response(200, bodyOf(key, { ...past, index: read.index }), read.index);
+
   const ended = new AbortController();
   const connection = bindingsOf(c);
   const cutOff = (): void => {
@@ -39,21 +47,28 @@ export async function answerPoll(
   const address = services.clients.addressOf(c);
   const waited = outcomeOf(services, {
     token: key.token,
-    id: key.node.type === "member" ? key.node.id : undefined,
-    waitIndex: waitIndexOf(parameters) || readIndex + 1,
+    id,
+    waitIndex,
     timeoutMs: services.options.waitTimeoutMs,
     from: address,
     signal: ended.signal,
   });
-  // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
+  // Only a poll that has to wait needs a stream.
   const settled = await Promise.race([waited, nextTurn(undefined)]);
-  const index = settled?.type === "event" ? settled.index : readIndex;
+  const index = settled?.type === "event" ? settled.index : read.index;
   if (settled !== undefined) {
     if (settled.type === "stale") cutOff();
     return v2Response(200, bodyOf(key, settled), index);
   }
 
-  const forget = services.polls.add(address, () => ended.abort());
+  // A poll that is still reading an unreachable store must also end at shutdown.
+  const finished = Promise.withResolvers<WaitOutcome>();
+  void waited.then(finished.resolve);
+  const stop = (): void => {
+    ended.abort();
+    finished.resolve({ type: "quiet" });
+  };
+  const forget = services.polls.add(address, stop);
   if (forget === undefined) {
     ended.abort();
     // A registered etcd retries after a 5xx, but exits on any other error.
@@ -62,21 +77,19 @@ export async function answerPoll(
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
     async start(controller) {
-      // A poll that is still reading an unreachable store must also end at shutdown.
-      const stopped = once(ended.signal, "abort").then((): WaitOutcome => ({ type: "quiet" }));
-      const outcome = await Promise.race([waited, stopped]);
+      const outcome = await finished.promise;
       forget();
       if (cancelled) return;
       // The headers are already sent, so only an aborted response makes etcd reread the token.
       if (outcome.type === "stale") cutOff();
       const text = bodyOf(key, outcome);
-      if (text !== "") controller.enqueue(new TextEncoder().encode(text));
+      if (text !== "") controller.enqueue(utf8Encode(text));
       controller.close();
     },
     cancel() {
       cancelled = true;
       forget();
-      ended.abort();
+      stop();
     },
   });
   return v2Response(200, body, index);

@@ -6,7 +6,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
 import { wantedBy } from "#wire/web/accept.ts";
-import { SEND_KEY } from "../access/access.ts";
+import { keyIn, SEND_KEY } from "../access/access.ts";
 import { typedKey } from "../access/key-file.ts";
 import { idempotencyOf } from "../rules/idempotency.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
@@ -44,11 +44,12 @@ const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": 
 
 /** Also applies `--rate-limit` and `--new-key`. */
 export function createToken(services: HttpServices): HttpHandler {
-  const { access, discovery, rateLimit, urls } = services;
+  const { access, clients, discovery, rateLimit, urls } = services;
   return async (c) => {
-    const { from, key: accessKey } = credentialsOf(services, c);
-    rateLimit.admit(from, access.isStrongCreator(accessKey));
-    const isAnonymous = access.newKeys === undefined && c.req.header("authorization") === undefined;
+    const from = clients.addressOf(c);
+    const authorization = c.req.header("authorization");
+    rateLimit.admit(from, access.isStrongCreator(keyIn(authorization)));
+    const isAnonymous = access.newKeys === undefined && authorization === undefined;
     const caller: Caller = isAnonymous ? { from } : await creatorOf(services, c);
     const baseUrl = urls.baseOf(c);
     const request = await requestOf(c, baseUrl);

@@ -1,20 +1,40 @@
 /** Counts and times the requests of an endpoint, and logs them at debug level. Only the hashes of tokens are logged. */
 import { tokenHash } from "../rules/token-hash.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
-import type { HttpMiddleware } from "./context.ts";
+import type { HttpContext, HttpHandler } from "./context.ts";
+import { plainFailure } from "./error-response.ts";
 import { keyNamesOf } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
-export function observe(services: HttpServices, endpoint: EndpointLabel): HttpMiddleware {
+/**
+ * This wraps a handler instead of being a middleware, because each middleware costs every request several promises.
+ * @param fail Answers the errors of `handle`, so that they are counted too.
+ */
+export function observe(
+  services: HttpServices,
+  endpoint: EndpointLabel,
+  handle: HttpHandler,
+  fail: (
+    services: HttpServices,
+    c: HttpContext,
+    error: unknown,
+  ) => Response | Promise<Response> = plainFailure,
+): HttpHandler {
   const { metrics, logger, clients, options } = services;
-  return async (c, next) => {
+  return async (c) => {
     const startedAt = performance.now();
-    await next();
+    let response: Response;
+    try {
+      response = await handle(c);
+    } catch (error) {
+      if (error instanceof Error) c.error = error;
+      response = await fail(services, c, error);
+    }
     const { method, path, url } = c.req;
-    const { status } = c.res;
+    const { status } = response;
     const isPoll = endpoint === "token" && url.includes("wait=true");
     metrics.answered(endpoint, method, status, isPoll ? undefined : startedAt);
-    if (options.logLevel !== "debug") return;
+    if (options.logLevel !== "debug") return response;
     logger.debug("request", {
       method,
       ...(endpoint === "token" ? keyFieldsOf(path) : { path }),
@@ -22,6 +42,7 @@ export function observe(services: HttpServices, endpoint: EndpointLabel): HttpMi
       "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
       "remote-addr": clients.addressOf(c),
     });
+    return response;
   };
 }
 

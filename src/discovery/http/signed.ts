@@ -10,29 +10,29 @@ import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
 import { messageIn } from "../rules/signed/stored-messages.ts";
-import { type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
+import { type HttpContext, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { keyNamesOf } from "./key-path.ts";
 import { bodyText, queryOf } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";
 
-/** Passes on all other requests. */
-export function serveSigned(services: HttpServices): HttpMiddleware {
-  return async (c, next) => {
-    if (!c.req.url.includes("signed") || !queryOf(c).has("signed")) return next();
-    const [key] = keyNamesOf(c.req.path) ?? [];
-    if (key?.kind !== "signed" || key.node.type !== "directory")
-      throw new V2Refusal("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
-    // No client waits from an error's index, so a refusal needs no read of its own.
-    c.set("readIndex", services.discovery.baseIndex);
-    const serve = c.req.method === "POST" ? post : read;
-    const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
-      rethrow(services, error),
-    );
-    const state = cluster === undefined ? { registrations: [] } : toSignedState(services, cluster);
-    return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
-  };
+export function wantsSigned(c: HttpContext): boolean {
+  return c.req.url.includes("signed") && queryOf(c).has("signed");
+}
+
+export async function serveSigned(services: HttpServices, c: HttpContext): Promise<Response> {
+  const [key] = keyNamesOf(c.req.path) ?? [];
+  if (key?.kind !== "signed" || key.node.type !== "directory")
+    throw new V2Refusal("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
+  // No client waits from an error's index, so a refusal needs no read of its own.
+  c.set("readIndex", services.discovery.baseIndex);
+  const serve = c.req.method === "POST" ? post : read;
+  const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
+    rethrow(services, error),
+  );
+  const state = cluster === undefined ? { registrations: [] } : toSignedState(services, cluster);
+  return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
 }
 
 function toSignedState({ discovery }: HttpServices, cluster: Cluster): SignedState {

@@ -15,7 +15,7 @@ import { refuseSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext, type HttpMiddleware, requestLane } from "./context.ts";
+import { bindingsOf, type HttpContext, type HttpHandler, requestLane } from "./context.ts";
 import { credentialsOf } from "./credentials.ts";
 import { putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { plainFailure, refusalOf } from "./error-response.ts";
@@ -23,6 +23,7 @@ import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, queryOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
+import { serveSigned, wantsSigned } from "./signed.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
 import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
@@ -30,6 +31,8 @@ import { warningHeader } from "./warning-header.ts";
 
 /** The most concurrent reads. Further reads of busy networks get a 503, which etcd retries. After a 429, it would exit. */
 const READS_IN_FLIGHT_MAX = 10_000;
+/** A longer list of members is rendered in a turn of its own. For a short one, the turn would cost more than the list. */
+const SHORT_LIST_MEMBERS = 7;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
 const NO_STORE = { "Cache-Control": "no-store" };
@@ -44,74 +47,92 @@ interface Located {
 // ---- GET
 
 /** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
-export function limitReads({ clients, discovery, metrics }: HttpServices): HttpMiddleware {
+export function limitReads(services: HttpServices, read: HttpHandler): HttpHandler {
+  const { clients, discovery, metrics } = services;
   const inFlight = new InFlightLimit(READS_IN_FLIGHT_MAX);
-  return async (c, next) => {
-    if (c.req.url.includes("wait=")) return next();
+  const readWithinLimit = async (c: HttpContext): Promise<Response> => {
     const { network } = identifyClient(clients.addressOf(c));
     if (!inFlight.take(network)) {
       metrics.shedReads.inc();
       const headers = { "Retry-After": "1" };
       return v2Error("unavailable", "too many requests at once; try again", discovery.baseIndex, headers);
     }
-    return next().finally(() => inFlight.release(network));
-  };
-}
-
-/** Serves browsers the page of a cluster or a missing token. Passes on the requests that should get JSON. */
-export function getKeyAsPage(services: HttpServices, browser: BrowserPages): HttpMiddleware {
-  return async (c, next) => {
-    const wanted = wantedBy(c.req.header("accept"));
-    if (wanted === "data") return next();
-    const parameters = queryOf(c);
-    if (parameters.has("wait") || wantsStatus(c, parameters)) return next();
     try {
-      const lookup = await lookUp(services, c);
-      if (lookup.found.type !== "live" || lookup.key?.node.type === "directory")
-        return wanted === "events" && c.req.method === "GET"
-          ? browser.events(c, lookup)
-          : await browser.cluster(c, lookup);
+      return await read(c);
     } catch (error) {
-      return browser.refusal(c, refusalOf(services, c, error));
-    }
-    return next();
-  };
-}
-
-/** Answers `?domain` in plain text, also for errors and browsers. Passes on all other requests. */
-export function getDomain(services: HttpServices): HttpMiddleware {
-  return async (c, next) => {
-    if (!c.req.url.includes("domain") || !queryOf(c).has("domain")) return next();
-    try {
-      const { key, cluster } = await locate(services, c);
-      if (key.node.type !== "directory") return plainError(404, "add ?domain to the discovery URL itself");
-      if (services.dns === undefined)
-        return plainError(404, "this service does not serve DNS; start it with --listen-dns");
-      const domain = services.dns.domainOf(cluster);
-      return domain === undefined ? plainError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
-    } catch (error) {
-      return plainFailure(services, c, refusalOf(services, c, error));
+      // Answering an error may read the token again, which must count as well.
+      return await keyFailure(services, c, error);
+    } finally {
+      inFlight.release(network);
     }
   };
+  return (c) => (c.req.url.includes("wait=") ? read(c) : readWithinLimit(c));
 }
 
-/** Responds with a v2 node, a long poll or the status. `keyFailure` answers the errors of this and the other handlers. */
-export async function getKey(services: HttpServices, c: HttpContext): Promise<Response> {
+/** Chooses the form of the response to a GET. `keyFailure` answers the errors of this and the other handlers. */
+export function readKey(services: HttpServices, browser: BrowserPages, c: HttpContext): Promise<Response> {
+  if (wantsSigned(c)) return serveSigned(services, c);
   const parameters = queryOf(c);
-  if (!wantsStatus(c, parameters) || parameters.has("wait"))
-    refuseSigned(namesOf(services, c)[0]?.token ?? "");
-  const { key, cluster, index } = await locate(services, c);
+  if (c.req.url.includes("domain") && parameters.has("domain")) return getDomain(services, c);
+  const isForBrowser =
+    wantedBy(c.req.header("accept")) !== "data" && !parameters.has("wait") && !wantsStatus(c, parameters);
+  return isForBrowser ? getKeyAsPage(services, browser, c) : getKey(services, c, parameters);
+}
+
+/** Serves browsers the page of a cluster or a missing token. The keys below a token have no page, and get JSON. */
+async function getKeyAsPage(
+  services: HttpServices,
+  browser: BrowserPages,
+  c: HttpContext,
+): Promise<Response> {
+  try {
+    const lookup = await lookUp(services, c);
+    if (lookup.found.type !== "live" || lookup.key?.node.type === "directory")
+      return wantedBy(c.req.header("accept")) === "events" && c.req.method === "GET"
+        ? browser.events(c, lookup)
+        : await browser.cluster(c, lookup);
+  } catch (error) {
+    return browser.refusal(c, refusalOf(services, c, error));
+  }
+  return getKey(services, c, queryOf(c));
+}
+
+/** Answers `?domain` in plain text, also for errors and browsers. */
+async function getDomain(services: HttpServices, c: HttpContext): Promise<Response> {
+  try {
+    const { key, cluster } = requireLive(await lookUp(services, c));
+    if (key.node.type !== "directory") return plainError(404, "add ?domain to the discovery URL itself");
+    if (services.dns === undefined)
+      return plainError(404, "this service does not serve DNS; start it with --listen-dns");
+    const domain = services.dns.domainOf(cluster);
+    return domain === undefined ? plainError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
+  } catch (error) {
+    return plainFailure(services, c, refusalOf(services, c, error));
+  }
+}
+
+/** Responds with a v2 node, a long poll or the status. */
+async function getKey(
+  services: HttpServices,
+  c: HttpContext,
+  parameters: URLSearchParams,
+): Promise<Response> {
+  const names = namesOf(services, c);
+  const isStatus = wantsStatus(c, parameters);
+  if (!isStatus || parameters.has("wait")) refuseSigned(names[0]?.token ?? "");
+  const { key, cluster, index } = requireLive(await lookUp(services, c, names));
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
     // A cached token may lack a member that registered elsewhere. A balancer can retry a 503, but not an open poll.
     const awaited = key.node;
     if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
       services.discovery.checkReady();
-    return answerPoll(services, c, key, parameters, index);
+    return answerPoll(services, c, key, parameters, { cluster, index });
   }
   const isDirectory = key.node.type === "directory";
-  if (isDirectory) await requestLane(c).nextTurn();
-  if (isDirectory && wantsStatus(c, parameters)) return answerStatus(services, cluster, index);
+  if (isDirectory && (isStatus || cluster.members.length > SHORT_LIST_MEMBERS))
+    await requestLane(c).nextTurn();
+  if (isDirectory && isStatus) return answerStatus(services, cluster, index);
   refuseSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
@@ -132,7 +153,7 @@ function nodeOf(key: KeyName, cluster: Cluster, sorted = false): V2Node {
 
 /** Registers a member, or creates a custom token. */
 export async function putKey(services: HttpServices, c: HttpContext): Promise<Response> {
-  const [key] = namesOf(services, c).toReversed();
+  const key = namesOf(services, c).at(-1);
   if (key === undefined) return refuseGone(undefined);
   refuseSigned(key.token);
   const query = queryOf(c);
@@ -217,7 +238,7 @@ function discoveryUrlQuery(c: HttpContext): string {
 
 /** Deletes a token, or a member of an incomplete one. */
 export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
-  const { key, cluster } = await locate(services, c);
+  const { key, cluster } = requireLive(await lookUp(services, c));
   const { node } = key;
   const caller = services.access.owner(credentialsOf(services, c), cluster);
   if (node.type === "directory") {
@@ -277,9 +298,13 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
 }
 
 /** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
-async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup> {
+async function lookUp(
+  services: HttpServices,
+  c: HttpContext,
+  names?: readonly KeyName[],
+): Promise<KeyLookup> {
   let best: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
-  for (const key of namesOf(services, c)) {
+  for (const key of names ?? namesOf(services, c)) {
     const found = await services.discovery.find(key.token);
     if (found.type === "live" || best.found.type === "unknown") best = { key, found };
     if (found.type === "live") break;
@@ -289,8 +314,7 @@ async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup
 }
 
 /** @throws RefusedError token_unknown, token_expired or token_retired. */
-async function locate(services: HttpServices, c: HttpContext): Promise<Located> {
-  const { key, found } = await lookUp(services, c);
+function requireLive({ key, found }: KeyLookup): Located {
   if (found.type !== "live") return refuseGone(found.tombstone);
   if (key === undefined) return refuseGone(undefined);
   return { key, cluster: found.cluster, index: found.index };

@@ -10,7 +10,7 @@ export interface V2Node {
   readonly key: string;
   readonly dir?: true;
   readonly value?: string;
-  readonly nodes?: readonly V2Node[];
+  readonly nodes?: readonly V2Node[] | undefined;
   readonly modifiedIndex: number;
   readonly createdIndex: number;
 }
@@ -49,7 +49,7 @@ function directory(key: string, nodes: readonly V2Node[], index: number): V2Node
   return {
     key,
     dir: true,
-    ...(nodes.length > 0 ? { nodes } : {}),
+    nodes: nodes.length > 0 ? nodes : undefined,
     modifiedIndex: index,
     createdIndex: index,
   };

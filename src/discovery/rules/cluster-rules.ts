@@ -93,6 +93,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
   checkSize(rules, request.size);
   const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
   const { declared = [], idempotencyHash, parametersHash } = request;
+  const srvName = request.srvName && checkSrvName(request.srvName);
   const cluster: Cluster = {
     token,
     kind: "minted",
@@ -102,17 +103,18 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
     domain,
     clientPort: request.clientPort,
-    ...(request.srvName && { srvName: checkSrvName(request.srvName) }),
     label: checkLabel(request.label),
     createdBy: request.caller?.keyName,
     createdFrom: request.caller?.from,
     ownerKeyHash: request.ownerKeyHash,
-    ...(idempotencyHash && { idempotencyHash, parametersHash }),
     refusals: undefined,
     signed: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,
+    // These come last, because V8 adds each property after a spread in a slow way.
+    ...(srvName && { srvName }),
+    ...(idempotencyHash && { idempotencyHash, parametersHash }),
   };
   if (declared.length === 0) return cluster;
   const members = declareMembers(cluster, declared, `${request.baseUrl.replace(/\/+$/, "")}/${token}`);

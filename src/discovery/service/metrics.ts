@@ -3,8 +3,9 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { type Counter, Registry as MetricRegistry } from "@prometheus-io/client";
+import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics, type Sample } from "#lib/metrics.ts";
+import { PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./service.ts";
@@ -15,6 +16,13 @@ export type EndpointLabel = "new" | "token" | "health";
 const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"]);
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
+
+/** Every request is counted, so these are plain numbers. The library would resolve the labels each time. */
+interface Endpoint {
+  /** The number of responses by method and status. */
+  readonly responses: Map<string, Map<number, number>>;
+  readonly seconds: PlainHistogram;
+}
 
 export class ServiceMetrics {
   readonly registry = new MetricRegistry();
@@ -37,21 +45,21 @@ export class ServiceMetrics {
     "role",
     "repeated",
   ]);
-  readonly #latency = this.#metrics.histogram(
-    "quorate_http_request_duration_seconds",
-    "Time from request headers to response, excluding long polls",
-    ["endpoint"],
-    SECONDS,
-  );
   readonly #endpoints = {
     new: this.#endpoint("new"),
     token: this.#endpoint("token"),
     health: this.#endpoint("health"),
   };
-  /** Resolving labels costs more than counting, so the few combinations are cached. */
-  readonly #requestCounters = new Map<string, { inc(): void }>();
 
   constructor(discovery: Discovery) {
+    this.#metrics.computedHistogram(
+      "quorate_http_request_duration_seconds",
+      "Time from request headers to response, excluding long polls",
+      () =>
+        Object.entries(this.#endpoints)
+          .filter(([, { seconds }]) => seconds.count > 0)
+          .map(([endpoint, { seconds }]) => ({ labels: { endpoint }, histogram: seconds })),
+    );
     registerProcessMetrics(this.registry);
     for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
     this.#metrics.computedGauge(
@@ -101,29 +109,26 @@ export class ServiceMetrics {
 
   /** Counts a response. `startedAt` is from `performance.now()`, or undefined for a long poll, which is not timed. */
   answered(endpoint: EndpointLabel, method: string, status: number, startedAt: number | undefined): void {
-    const { requests, duration } = this.#endpoints[endpoint];
+    const { responses, seconds } = this.#endpoints[endpoint];
     const label = METHODS.has(method) ? method : "unknown";
-    const key = `${endpoint} ${label} ${status}`;
-    let counter = this.#requestCounters.get(key);
-    if (counter === undefined) {
-      counter = requests.labels(String(status), label.toLowerCase());
-      this.#requestCounters.set(key, counter);
-    }
-    counter.inc();
-    if (startedAt !== undefined) duration.observe((performance.now() - startedAt) / 1000);
+    const byStatus = responses.get(label) ?? new Map<number, number>();
+    responses.set(label, byStatus.set(status, (byStatus.get(status) ?? 0) + 1));
+    if (startedAt !== undefined) seconds.add((performance.now() - startedAt) / 1000);
   }
 
   registered(role: MemberRole, created: boolean): void {
     this.#registrations.inc({ role, repeated: String(!created) });
   }
 
-  #endpoint(name: EndpointLabel): {
-    requests: Counter<string>;
-    duration: { observe(seconds: number): void };
-  } {
+  #endpoint(name: EndpointLabel): Endpoint {
+    const responses: Endpoint["responses"] = new Map();
+    const read = (): Sample[] =>
+      [...responses].flatMap(([method, byStatus]) =>
+        [...byStatus].map(([status, count]): Sample => [String(status), method.toLowerCase(), count]),
+      );
     const help = `Number of requests for /${name}`;
-    const requests = this.#metrics.counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
-    return { requests, duration: this.#latency.labels(name) };
+    this.#metrics.computedCounter(`endpoint_${name}_requests_total`, help, read, ["code", "method"]);
+    return { responses, seconds: new PlainHistogram(SECONDS) };
   }
 
   #collectSize(discovery: Discovery): void {

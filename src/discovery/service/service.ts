@@ -225,8 +225,10 @@ export class Discovery extends LiveTokens {
   async register(received: RegisterRequest): Promise<Registration> {
     this.refuseWhenClosing();
     // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
+    // For a few strings, JSON makes a cheaper copy than `structuredClone`.
     const { token, id, value, from, connection } = received;
-    const request = { ...received, ...structuredClone({ id, value, from, connection }) };
+    const copies = JSON.parse(JSON.stringify({ id, value, from, connection })) as Partial<RegisterRequest>;
+    const request = { ...received, ...copies };
     const bill = this.#storage.billFor(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = mustBeLive(stateAt(this.rules, stored, this.now()));

@@ -1,5 +1,5 @@
 /** Limits each client's share of a resource, so that neither one address nor one network can exhaust it. Pure. */
-import { type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
+import { type Client, type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
 import { ClientTally } from "./client-tally.ts";
 
 /** One client's share. */
@@ -12,35 +12,44 @@ export interface ClientSlots {
 }
 
 export class PerClientLimit {
-  readonly #addressMax: number;
-  readonly #networkMax: number;
+  readonly #max: Readonly<Record<ClientLevel, number>>;
   readonly #taken = new ClientTally();
 
   /** @param addressMax The number of slots per address, or 0 for no limit. */
   constructor(addressMax: number, networkFactor = NETWORK_FACTOR) {
-    this.#addressMax = addressMax === 0 ? Number.POSITIVE_INFINITY : addressMax;
-    this.#networkMax = networkFactor * this.#addressMax;
+    const address = addressMax === 0 ? Number.POSITIVE_INFINITY : addressMax;
+    this.#max = { address, network: networkFactor * address };
   }
 
   of(ip: string): ClientSlots {
-    const client = identifyClient(ip);
-    const taken = this.#taken;
-    const findFullLevel = (): ClientLevel | undefined => {
-      if (taken.get(client, "address") >= this.#addressMax) return "address";
-      return taken.get(client, "network") >= this.#networkMax ? "network" : undefined;
-    };
-    return {
-      get fullLevel() {
-        return findFullLevel();
-      },
-      take() {
-        if (findFullLevel() !== undefined) return false;
-        taken.add(client, 1);
-        return true;
-      },
-      release() {
-        taken.add(client, -1);
-      },
-    };
+    return new Slots(identifyClient(ip), this.#taken, this.#max);
+  }
+}
+
+/** Every connection and long poll needs one. An object literal with a getter is much slower to create. */
+class Slots implements ClientSlots {
+  readonly #client: Client;
+  readonly #taken: ClientTally;
+  readonly #max: Readonly<Record<ClientLevel, number>>;
+
+  constructor(client: Client, taken: ClientTally, max: Readonly<Record<ClientLevel, number>>) {
+    this.#client = client;
+    this.#taken = taken;
+    this.#max = max;
+  }
+
+  get fullLevel(): ClientLevel | undefined {
+    if (this.#taken.get(this.#client, "address") >= this.#max.address) return "address";
+    return this.#taken.get(this.#client, "network") >= this.#max.network ? "network" : undefined;
+  }
+
+  take(): boolean {
+    if (this.fullLevel !== undefined) return false;
+    this.#taken.add(this.#client, 1);
+    return true;
+  }
+
+  release(): void {
+    this.#taken.add(this.#client, -1);
   }
 }

@@ -7,7 +7,9 @@ export const FIELDS_WITH_BAD_ESCAPE_MAX = 32;
 
 /** Returns undefined for too many fields. */
 export function parseForm(text: string): URLSearchParams | undefined {
-  const fields = text.split("&", FIELDS_MAX + 1).length;
+  let fields = 1;
+  for (let at = text.indexOf("&"); at !== -1 && fields <= FIELDS_MAX; at = text.indexOf("&", at + 1))
+    fields++;
   const isCheap = fields <= FIELDS_WITH_BAD_ESCAPE_MAX || (fields <= FIELDS_MAX && hasValidEscapes(text));
   return isCheap ? new URLSearchParams(text) : undefined;
 }

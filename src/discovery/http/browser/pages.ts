@@ -1,6 +1,5 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 
-import type { Next } from "hono";
 import { html } from "hono/html";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
@@ -12,7 +11,7 @@ import { EventStreams, type View } from "#wire/web/event-stream.ts";
 import { seeOther } from "#wire/web/forms.ts";
 import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
 import { banner, sentence } from "#wire/web/status.ts";
-import { type HttpContext, replaceResponse, requestLane } from "../context.ts";
+import { type HttpContext, type HttpHandler, requestLane } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import { discoveryUrlOf, type KeyName } from "../key-path.ts";
 import { parametersOf } from "../parameters.ts";
@@ -82,10 +81,11 @@ export class BrowserPages {
     return this.#documentation.respond(c.req.raw.url, requestLane(c));
   }
 
-  /** Middleware for `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
-  showCreated(c: HttpContext, next: Next): Promise<void> {
-    if (wantedBy(c.req.header("accept")) !== "page" || c.req.method === "HEAD") return next();
-    return next().then(async () => replaceResponse(c, await this.#pageAfterNew(c, c.res)));
+  /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
+  showCreated(create: HttpHandler): HttpHandler {
+    const show = async (c: HttpContext): Promise<Response> => this.#pageAfterNew(c, await create(c));
+    return (c) =>
+      wantedBy(c.req.header("accept")) === "page" && c.req.method !== "HEAD" ? show(c) : create(c);
   }
 
   async #pageAfterNew(c: HttpContext, response: Response): Promise<Response> {

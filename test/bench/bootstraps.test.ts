@@ -1,0 +1,43 @@
+import { expect, test } from "vitest";
+import { bootstraps } from "#bench/load/bootstraps.ts";
+import type { NodeBindings } from "#discovery/http/context.ts";
+import { openHarness } from "#test/discovery/http/harness.ts";
+import { openServer } from "#test/discovery/http/socket.ts";
+
+test("a simulated bootstrap sends 22 requests over four connections, and its first members wait", async () => {
+  const { app } = await openHarness();
+  const requests: string[] = [];
+  const sockets = new Set<unknown>();
+  const fetch: typeof app.fetch = (request, env) => {
+    const { pathname, searchParams } = new URL(request.url);
+    const key = pathname.replace(/[0-9a-f]{32}/, "TOKEN").replace(/\/[0-9a-f]+$/, "/ID");
+    requests.push(`${request.method} ${key}${searchParams.has("wait") ? " wait" : ""}`);
+    sockets.add((env as NodeBindings).incoming.socket);
+    return app.fetch(request, env);
+  };
+  const { url } = await openServer({}, { app: { fetch } });
+  expect(await bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).toMatchObject({ bootstraps: 1 });
+  const counts = [...Map.groupBy(requests, (it) => it)].map(([request, { length }]) => [request, length]);
+  expect(Object.fromEntries(counts)).toEqual({
+    "GET /new": 1,
+    "GET /TOKEN/_config/size": 6,
+    "GET /TOKEN": 6,
+    "PUT /TOKEN/ID": 3,
+    "GET /TOKEN/ID wait": 3,
+    "GET /TOKEN wait": 3,
+  });
+  expect(sockets.size).toBe(4);
+});
+
+test("the load generator fails if a member is told of a member that never registered", async () => {
+  const { app } = await openHarness();
+  const fetch: typeof app.fetch = async (request, env) => {
+    const response = await app.fetch(request, env);
+    if (!request.url.includes("recursive=true")) return response;
+    return new Response((await response.text()).replace("infra2", "stranger"));
+  };
+  const { url } = await openServer({}, { app: { fetch } });
+  await expect(bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).rejects.toThrow(
+    /saw the members .*stranger/,
+  );
+});
