@@ -1,11 +1,11 @@
 /**
  * The two formats of a snapshot request. etcd's has a bbolt file. Between nodes, it has the SQLite file instead, and
- * ends with the CRC-32C of the rest of the body.
+ * ends with the CRC-32 of the rest of the body.
  *
  * Each format has its own path, so a program that does not know a format responds with 404 and stores nothing. That
  * holds even if it has replaced the member that the sender asked.
  */
-import { crc32c } from "@node-rs/crc32";
+import { crc32 } from "@node-rs/crc32";
 import { SQLITE_FORMAT } from "../storage/backend.ts";
 import { BodyError } from "./request-body.ts";
 
@@ -28,7 +28,7 @@ function encodeChecksum(checksum: number): Buffer {
 export async function* appendChecksum(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let checksum = 0;
   for await (const chunk of chunks) {
-    checksum = crc32c(chunk, checksum);
+    checksum = crc32(chunk, checksum);
     yield chunk;
   }
   yield encodeChecksum(checksum);
@@ -47,7 +47,7 @@ export async function* verifyChecksum(chunks: AsyncIterable<Uint8Array>): AsyncG
     tail = Uint8Array.from(last.subarray(cut));
     for (const piece of pieces) {
       if (piece.length === 0) continue;
-      checksum = crc32c(piece, checksum);
+      checksum = crc32(piece, checksum);
       yield piece;
     }
   }

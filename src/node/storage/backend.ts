@@ -54,8 +54,9 @@ export interface Backend {
   /**
    * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into 1 MiB
    * buffers: copy a value to keep it for long.
+   * @param lifetime A "borrowed" value is valid only until the next one is requested, which saves time and memory.
    */
-  revisions(fromMain: number): Iterable<StoredRevision>;
+  revisions(fromMain: number, lifetime?: "owned" | "borrowed"): Iterable<StoredRevision>;
 
   /** @param key A non-empty latin1 string. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;

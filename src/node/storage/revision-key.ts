@@ -69,3 +69,13 @@ const malformed = (key: Uint8Array): RefusedError =>
 /** The items in the bucket `meta` whose values are the revision keys of the last requested and completed compactions. */
 export const SCHEDULED_COMPACTION = "scheduledCompactRev";
 export const FINISHED_COMPACTION = "finishedCompactRev";
+
+/** A key for maps and sets. It is a number if the sub fits into its fraction, which avoids a string for each revision. */
+export type RevisionKey = number | string;
+const SUBS_IN_NUMBER = 2 ** 20;
+const MAINS_IN_NUMBER = 2 ** 32;
+
+export function keyOf(main: number, sub: number): RevisionKey {
+  if (sub === 0) return main;
+  return sub < SUBS_IN_NUMBER && main < MAINS_IN_NUMBER ? main + sub / SUBS_IN_NUMBER : `${main}/${sub}`;
+}

@@ -13,7 +13,7 @@ import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
 import { RevisionCache } from "./revision-cache.ts";
-import { uint64Bytes } from "./revision-key.ts";
+import { keyOf, type RevisionKey, uint64Bytes } from "./revision-key.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
@@ -49,16 +49,6 @@ const VIEW_WAIT_MS_MAX = 10_000;
 const SLICE_PUTS = 1000;
 /** Each view has a thread, and blocks SQLite's checkpoints while it is open. */
 const VIEWS_MAX = 8;
-
-/** A number if the sub fits into its fraction, which avoids building and hashing a string for each revision. */
-type RevisionKey = number | string;
-const SUBS_IN_NUMBER = 2 ** 20;
-const MAINS_IN_NUMBER = 2 ** 32;
-
-function keyOf(main: number, sub: number): RevisionKey {
-  if (sub === 0) return main;
-  return sub < SUBS_IN_NUMBER && main < MAINS_IN_NUMBER ? main + sub / SUBS_IN_NUMBER : `${main}/${sub}`;
-}
 
 /** A change to a small bucket that may not be in the file yet. */
 interface Item {
@@ -195,7 +185,7 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  *revisions(fromMain: number): Generator<StoredRevision> {
+  *revisions(fromMain: number, lifetime?: "owned" | "borrowed"): Generator<StoredRevision> {
     let from: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       // The file has the older revisions, and the cache has all that the file lacks.
@@ -204,6 +194,8 @@ export class SqliteBackend implements Backend {
       const last = slice.at(-1);
       if (last === undefined) return;
       for (const revision of slice) if (!this.#isDeleted(revision.main, revision.sub)) yield revision;
+      // The values of a slice from the file share one buffer, which nothing else uses.
+      if (lifetime === "borrowed" && slice === inFile) (last.value.buffer as ArrayBuffer).transfer(0);
       from = { main: last.main, sub: last.sub + 1 };
     }
   }

@@ -160,7 +160,7 @@ export class FileContents implements Contents {
   readonly #numberFrom: Database.Statement<[number, number], number>;
   readonly #values: Database.Statement<[number, number], Buffer>;
   readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
-  /** The row limit for the next slice: twice the length of the previous one. */
+  /** The row limit for the next slice: as many rows as would have filled the previous one, but at most twice its length. */
   #sliceRows = SLICE_ROWS_MAX;
   readonly #item: Database.Statement<[string, Uint8Array], Buffer>;
   readonly #items: Database.Statement<[string], readonly [Buffer, Buffer]>;
@@ -253,8 +253,9 @@ export class FileContents implements Contents {
       at += valueBytes;
       return { main, sub, isTombstone, value: bytes.subarray(at - valueBytes, at) };
     });
+    const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(at, 1));
     assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
-    this.#sliceRows = Math.min(rows * 2, SLICE_ROWS_MAX);
+    this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
     return { revisions, next: rows === sizes.length ? row[0] + 1 : this.#after(revisions) };
   }
 

@@ -15,6 +15,8 @@ import { type ViewCommand, type ViewData, ViewReader, type ViewRequest } from ".
 import { BARRIER, BARRIER_CHECKPOINTED, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
 const CHUNK_BYTES = 512 * 1024;
+/** The chunks of a file that is read in place are larger, because each needs a round trip to the view's thread. */
+const IN_PLACE_BYTES = 2 * 1024 * 1024;
 
 export class SqliteView implements BackendView {
   readonly #folder: string;
@@ -105,9 +107,9 @@ export class SqliteView implements BackendView {
   }
 
   async *#readInPlace(file: RawFile, size: number): AsyncGenerator<Uint8Array> {
-    for (let position = 0; position < size; position += CHUNK_BYTES) {
+    for (let position = 0; position < size; position += IN_PLACE_BYTES) {
       if (this.#isClosed) throw this.#failure ?? closed();
-      const chunk = await file.read(position, Math.min(CHUNK_BYTES, size - position));
+      const chunk = await file.read(position, Math.min(IN_PLACE_BYTES, size - position));
       // Only the view's read transaction keeps checkpoints out of the file, so it must have outlasted the read.
       await this.#call({ type: "renew" });
       yield chunk;

@@ -115,7 +115,7 @@ exec timeout --foreground -s KILL 1 ${kind.etcd} "$@"
 
 test.for(KINDS)("%s keeps its place while a snapshot arrives slowly", LONG, async ([, found], context) => {
   const { lab, kind, fleet, voters, awaitLearner } = await openVacancy(context, found);
-  for (let key = 0; key < 40; key++)
+  for (let key = 0; key < 44; key++)
     await fleet.etcdctl(voters, "put", `k${key}`, randomBytes(50_000).toString("hex"));
   await fleet.overflowLog(voters[0]);
   const host = await fleet.provision(kind, "1s");

@@ -226,7 +226,7 @@ function* restore(store: KeyStore): Generator<void, void, void> {
   const { backend, index, leases } = store;
   const leaseOf = new Map<string, bigint>();
   let read = 0;
-  for (const { main, sub, isTombstone, value } of backend.revisions(1)) {
+  for (const { main, sub, isTombstone, value } of backend.revisions(1, "borrowed")) {
     const { key, createRevision, version, lease } = indexedFields(value);
     index.restore(key, main, sub, isTombstone, createRevision, version, value.length);
     if (lease !== 0n && !isTombstone) leaseOf.set(key, lease);

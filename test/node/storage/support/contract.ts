@@ -143,6 +143,18 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect([...backend.revisions(0)].map(({ value }) => value.length)).toEqual(lengths);
     });
 
+    test("can be borrowed one by one, without harm to later reads", async () => {
+      const backend = await opened();
+      const expected = Array.from({ length: 12 }, (_, at) => at + 2);
+      for (const main of expected) {
+        backend.putRevision(main, 0, false, new Uint8Array(300_000).fill(main));
+        // The last ones stay in memory.
+        if (main === 10) await backend.makeDurable();
+      }
+      expect(Array.from(backend.revisions(0, "borrowed"), ({ value }) => value.at(-1))).toEqual(expected);
+      expect(expected.map((main) => backend.getRevision(main, 0)?.at(-1))).toEqual(expected);
+    });
+
     test("with megabyte values are all read back in order", async () => {
       const backend = await opened();
       for (let main = 2; main < 12; main += 1)

@@ -21,7 +21,7 @@ function openFilled(): { backend: SqliteBackend; folder: string } {
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
   onTestFinished(() => backend.close());
   for (let main = 2; main <= LAST_MAIN; main += 1)
-    backend.putRevision(main, 0, false, new Uint8Array(100_000).fill(main));
+    backend.putRevision(main, 0, false, new Uint8Array(250_000).fill(main));
   backend.setConsistentIndex(INDEX, 3);
   return { backend, folder };
 }
