@@ -1,5 +1,5 @@
 /**
- * Measures what a further front end costs, and prints the inputs of the model in docs/internals/capacity.md. Every
+ * Measures what a further front end costs, and calculates the model in docs/internals/capacity.md. Every
  * front end gets the same fixed rate, so that the result does not depend on the number of cores.
  */
 import { Layout } from "#discovery/registry/etcd/layout.ts";
@@ -23,17 +23,19 @@ import { newestEtcd } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
 import { inTurn } from "./front-ends.ts";
-import { measureStoreLimit } from "./store-limit.ts";
+import { type LeaderCosts, measureStoreLimit, WRITES_PER_BOOTSTRAP } from "./store-limit.ts";
 
 /** Three front ends may cost this many times as much per request as one. */
 const COST_RATIO_MAX = 1.3;
 /** The rates for each front end. Three front ends and etcd must be able to serve them on one core. */
 const REGISTRATIONS_PER_SECOND = 90;
 const BOOTSTRAPS_PER_SECOND = 8;
+/** The bootstraps in progress for each front end at full load. */
 const CONCURRENT_BOOTSTRAPS = 32;
 /** The warm-up of each front end, for each second of `--seconds`. Few run at once, so that it makes many calls to etcd. */
 const WARM_UP_BOOTSTRAPS_PER_SECOND = 200;
 const WARM_UP_CONCURRENCY = 8;
+const MODEL_FRONT_ENDS = [1, 2, 3, 5, 10, 20];
 const TIMEOUT_MS = 30_000;
 
 /** Does the work, and returns the number of registrations or bootstraps. */
@@ -79,13 +81,53 @@ export async function measureScaleOut(run: Run): Promise<Report> {
     { ...beside, prepare: paceBootstraps },
     { ...spread, prepare: paceBootstraps },
   ]);
-  const fullLoad = [{ ...beside, prepare: saturate }];
-  const saturated = toTable("bootstrap, at full load", fullLoad, await measureCosts(run, etcd, fullLoad));
+  const fullLoad = [
+    { ...beside, prepare: saturate },
+    { ...spread, prepare: saturate },
+  ];
+  const fullCosts = await measureCosts(run, etcd, fullLoad);
 
   const sample = await readSample(etcd, "/one/");
   await run.processes.stopAll();
-  const storeLimit = await measureStoreLimit(run, newest, sample);
-  return { comparisons: [], tables: [...registrations, ...bootstraps, saturated, storeLimit], missing: [] };
+  const store = await measureStoreLimit(run, newest, sample);
+  const tables = [
+    ...registrations,
+    ...bootstraps,
+    toTable("bootstrap, at full load", fullLoad, fullCosts),
+    store.table,
+    ...calculateCapacity(fullCosts, store.leader),
+  ];
+  return { comparisons: [], tables, missing: [] };
+}
+
+/** Returns the inputs and the results of the model. @param costs One busy front end of three, and three busy ones. */
+function calculateCapacity([beside, spread]: readonly Cost[], leader: LeaderCosts): Table[] {
+  assert(beside !== undefined && spread !== undefined, () => "a setup is missing");
+  // The single busy front end has combined the second writes of all members but the last with the next registration.
+  const followMicros = (beside.idleMicros * WRITES_PER_BOOTSTRAP) / (WRITES_PER_BOOTSTRAP - (MEMBERS - 1));
+  const serveMicros = spread.busyMicros - 2 * followMicros;
+  const inputs = {
+    "serve, µs": serveMicros,
+    "follow, µs": followMicros,
+    "store, µs": leader.bootstrapMicros,
+    "watch, µs": leader.watchMicros,
+    "transaction, µs": leader.transactionMicros,
+    transactions: spread.calls,
+  };
+  const rows = MODEL_FRONT_ENDS.map((count) => {
+    const perSecond = (count * 1e6) / (serveMicros + (count - 1) * followMicros);
+    const leaderMicros =
+      leader.bootstrapMicros + count * leader.watchMicros + spread.calls * leader.transactionMicros;
+    return {
+      "front ends": String(count),
+      "bootstraps/s": perSecond,
+      "cores of etcd's leader": (perSecond * leaderMicros) / 1e6,
+    };
+  });
+  return [
+    { title: "the inputs of the model, per bootstrap", rows: [inputs] },
+    { title: "calculated capacity, with one core for each front end and three members of etcd", rows },
+  ];
 }
 
 /** V8 compiles after a number of calls, not after a time, and that would cost more CPU than the low rates do. */
@@ -131,7 +173,7 @@ function paceBootstraps({ seconds }: Run, urls: readonly string[]): Work {
 }
 
 function saturate(run: Run, urls: readonly string[]): Work {
-  const load = { urls, concurrency: CONCURRENT_BOOTSTRAPS, seconds: run.seconds };
+  const load = { urls, concurrency: CONCURRENT_BOOTSTRAPS * urls.length, seconds: run.seconds };
   return async () => (await runLoad(run, "bootstraps", load)).bootstraps;
 }
 

@@ -11,7 +11,7 @@ import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Keyspace, Operation } from "#wire/etcd/keyspace.ts";
 import { cpuSeconds } from "../processes.ts";
-import type { Row, Table } from "../report.ts";
+import type { Table } from "../report.ts";
 import { alternate, medianOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
 import { leaderOf, type NodeKind, startCluster } from "../servers/nodes.ts";
@@ -20,6 +20,8 @@ import { MEMBERS } from "../zone.ts";
 const TIMEOUT_MS = 30_000;
 /** The members of load/bootstraps.ts send 18 requests that read their token. */
 const READS_PER_MEMBER = 6;
+/** `/new` writes once. A member causes two writes, unless the next one registers at the same front end. */
+export const WRITES_PER_BOOTSTRAP = 1 + 2 * MEMBERS;
 /** A front end has this many transactions in flight when it writes. */
 const SENDERS_PER_FRONT_END = 2;
 
@@ -35,15 +37,53 @@ const FULL_BATCHES: Setup = { frontEnds: 3, batch: 100, bootstrapsPerSecond: 600
 const NO_BATCHES: Setup = { frontEnds: 3, batch: 1, bootstrapsPerSecond: 30 };
 const MANY_WATCHES: Setup = { frontEnds: 9, batch: 100, bootstrapsPerSecond: 600 };
 
+interface StoreCost {
+  readonly size: number;
+  readonly setup: Setup;
+  readonly leaderMicros: number;
+  readonly followerMicros: number;
+}
+
+/** The CPU time of the leader of three members. */
+export interface LeaderCosts {
+  /** For one bootstrap in full batches, without any watch. */
+  readonly bootstrapMicros: number;
+  /** For sending one bootstrap's changes to one front end. */
+  readonly watchMicros: number;
+  /** For one transaction, apart from its tokens. */
+  readonly transactionMicros: number;
+}
+
 /** @param sample A complete cluster as a front end has stored it. */
-export async function measureStoreLimit(run: Run, kind: NodeKind, sample: Cluster): Promise<Table> {
-  const rows = [
-    ...(await measureCluster(run, kind, sample, 1, [FULL_BATCHES, MANY_WATCHES, NO_BATCHES])),
-    ...(await measureCluster(run, kind, sample, 3, [FULL_BATCHES, NO_BATCHES])),
+export async function measureStoreLimit(
+  run: Run,
+  kind: NodeKind,
+  sample: Cluster,
+): Promise<{ readonly table: Table; readonly leader: LeaderCosts }> {
+  const costs = [
+    ...(await measureCluster(run, kind, sample, 1, [FULL_BATCHES, NO_BATCHES])),
+    ...(await measureCluster(run, kind, sample, 3, [FULL_BATCHES, NO_BATCHES, MANY_WATCHES])),
   ];
+  const rows = costs.map(({ size, setup, leaderMicros, followerMicros }) => ({
+    members: String(size),
+    "front ends": String(setup.frontEnds),
+    "tokens per transaction": String(setup.batch),
+    "leader, µs": leaderMicros,
+    "each follower, µs": followerMicros,
+  }));
+  const title = `${kind.name} alone, with the transactions of whole bootstraps: CPU time per bootstrap`;
+  return { table: { title, rows }, leader: separateCosts(costs) };
+}
+
+function separateCosts(costs: readonly StoreCost[]): LeaderCosts {
+  const getMicros = (wanted: Setup): number =>
+    costs.findLast(({ setup }) => setup === wanted)?.leaderMicros ?? Number.NaN;
+  const full = getMicros(FULL_BATCHES);
+  const watchMicros = (getMicros(MANY_WATCHES) - full) / (MANY_WATCHES.frontEnds - FULL_BATCHES.frontEnds);
   return {
-    title: `${kind.name} alone, with the transactions of whole bootstraps: CPU time per bootstrap`,
-    rows,
+    bootstrapMicros: full - FULL_BATCHES.frontEnds * watchMicros,
+    watchMicros,
+    transactionMicros: (getMicros(NO_BATCHES) - full) / (WRITES_PER_BOOTSTRAP + MEMBERS * READS_PER_MEMBER),
   };
 }
 
@@ -54,7 +94,7 @@ async function measureCluster(
   sample: Cluster,
   size: number,
   setups: readonly Setup[],
-): Promise<Row[]> {
+): Promise<StoreCost[]> {
   const members = await startCluster(run, kind, `store-limit${size}`, size);
   const leader = await leaderOf(members);
   const followerPids = members.flatMap(({ pid }) => (pid === leader.pid ? [] : [pid]));
@@ -72,16 +112,12 @@ async function measureCluster(
     return measured;
   });
   await Promise.all(members.map(({ stop }) => stop()));
-  return setups.map(({ frontEnds, batch }, at) => {
-    const own = rounds[at] ?? [];
-    return {
-      members: String(size),
-      "front ends": String(frontEnds),
-      "tokens per transaction": String(batch),
-      "leader, µs": medianOf(own.map(({ leaderMicros }) => leaderMicros)),
-      "each follower, µs": medianOf(own.map(({ followerMicros }) => followerMicros)),
-    };
-  });
+  return setups.map((setup, at) => ({
+    size,
+    setup,
+    leaderMicros: medianOf((rounds[at] ?? []).map(({ leaderMicros }) => leaderMicros)),
+    followerMicros: medianOf((rounds[at] ?? []).map(({ followerMicros }) => followerMicros)),
+  }));
 }
 
 /** Resolves when every watch has received every change. */
@@ -113,9 +149,9 @@ async function replay(
   await Promise.all(keyspaces.map((each, at) => runFrontEnd(each, (reads[at]?.revision ?? 0) + 1)));
 }
 
-/** Returns the states that a token passes through if no two writes are combined: empty, and then two for each member. */
+/** Returns the states that a token passes through: empty, and then two for each member. */
 function listVersions(sample: Cluster): readonly Cluster[] {
-  return Array.from({ length: 1 + 2 * MEMBERS }, (_, at) => ({
+  return Array.from({ length: WRITES_PER_BOOTSTRAP }, (_, at) => ({
     ...sample,
     members: sample.members.slice(0, Math.ceil(at / 2)),
   }));
