@@ -24,7 +24,7 @@ import { measureNode } from "./subjects/node.ts";
 import { measureOverload } from "./subjects/overload.ts";
 import { measureScaleOut } from "./subjects/scale-out.ts";
 import { measureTokens } from "./subjects/tokens.ts";
-import { measureManyKeys, measureV3 } from "./subjects/v3.ts";
+import { measureCompaction, measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
 import { measureWake } from "./subjects/wake.ts";
 import { measureWatchDelay } from "./subjects/watch-delay.ts";
@@ -63,6 +63,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
   grpc: { heading: "The gRPC transport alone", measure: measureGrpc, load: "h2load" },
   v3: { heading: "The v3 API", measure: measureV3 },
+  "v3/compaction": { heading: "The v3 API during a compaction", measure: measureCompaction },
   "v3/keys": { heading: "The v3 API with many keys", measure: measureManyKeys },
   watch: { heading: "Watch events beside large reads", measure: measureWatchDelay },
   kubernetes: { heading: "A Kubernetes-like load", measure: measureKubernetes },
@@ -77,7 +78,7 @@ const subject = (name: string): string => {
 const FLAGS = {
   "What to measure": {
     only: list(
-      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), scale-out (the cost of further front ends, and the limit of their etcd), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/keys (only its part with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
+      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), scale-out (the cost of further front ends, and the limit of their etcd), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/compaction and v3/keys (only its parts with a compaction and with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
       {
         placeholder: "SUBJECT",
         each: subject,

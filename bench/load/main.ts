@@ -7,7 +7,7 @@ import { fillObjects, kubernetes } from "./kubernetes.ts";
 import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
 import { compact, fill, keepAlive, type Load, type Method, unary, watch } from "./work.ts";
 
-export type Work = Method | "watch" | "keepAlive" | "fill" | "compact";
+export type Work = Method | "watch" | "keepAlive" | "fill";
 
 const LOADS = {
   put: (load: Load) => unary("put", load),

@@ -13,6 +13,7 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
   encodeWatchRequest,
+  Maintenance,
   newCompactionRequest,
   newCompare,
   newLeaseGrantRequest,
@@ -59,18 +60,35 @@ export interface Result {
   readonly max: number;
 }
 
+export interface CompactionLoad extends Load {
+  /** The number of revisions that the compaction removes. */
+  readonly history: number;
+}
+
+export interface CompactionResult extends Result {
+  readonly compactionSeconds: number;
+}
+
 /** Records responses and, after the warm-up, their latencies. */
 class Meter {
   readonly #from: number;
-  readonly #until: number;
-  readonly #seconds: number;
+  #until: number;
   #latencies: number[] = [];
   #answers = 0;
 
   constructor({ seconds, warmUpSeconds }: Pick<Load, "seconds" | "warmUpSeconds">) {
     this.#from = performance.now() + warmUpSeconds * 1000;
     this.#until = this.#from + seconds * 1000;
-    this.#seconds = seconds;
+  }
+
+  /** The length of the measurement. */
+  get seconds(): number {
+    return (this.#until - this.#from) / 1000;
+  }
+
+  /** Ends the measurement now. */
+  stop(): void {
+    this.#until = performance.now();
   }
 
   /** @returns false once the measurement is over. */
@@ -87,7 +105,7 @@ class Meter {
     const sorted = Float64Array.from(this.#latencies).toSorted();
     const at = (fraction: number): number => sorted[Math.floor((sorted.length - 1) * fraction)] ?? Number.NaN;
     return {
-      perSecond: sorted.length / this.#seconds,
+      perSecond: sorted.length / this.seconds,
       answers: this.#answers,
       p50: at(0.5),
       p99: at(0.99),
@@ -99,8 +117,17 @@ class Meter {
 /** Calls one method repeatedly from every client. */
 export async function unary(method: Method, load: Load): Promise<Result> {
   const connections = await openAll(load);
+  return callRepeatedly(method, load, connections, new Meter(load));
+}
+
+/** Calls until the meter's time is over, and then closes the connections. */
+async function callRepeatedly(
+  method: Method,
+  load: Load,
+  connections: readonly GrpcConnection[],
+  meter: Meter,
+): Promise<Result> {
   const { path, message } = requestOf(method, load);
-  const meter = new Meter(load);
   await new Promise<void>((resolve, reject) => {
     let inFlight = 0;
     const send = (connection: GrpcConnection): void => {
@@ -193,19 +220,21 @@ export async function keepAlive(load: Load): Promise<Result> {
   return meter.result;
 }
 
-/** Puts every key once, in batched transactions. */
-export async function fill(load: Load): Promise<Result> {
+/** Puts the keys in rotation, in batched transactions. By default, it puts each key once. */
+export async function fill(load: Load, puts = load.keys): Promise<Result> {
   const connections = await openAll({ ...load, connections: 1 });
   const connection = pick(connections, 0);
   const latencies: number[] = [];
   const start = performance.now();
   let next = 0;
   const worker = async (): Promise<void> => {
-    while (next < load.keys) {
+    while (next < puts) {
       const from = next;
-      next = Math.min(from + FILL_OPS, load.keys);
+      next = Math.min(from + FILL_OPS, puts);
       const success = Array.from({ length: next - from }, (_, at) =>
-        newRequestOp({ requestPut: newPutRequest({ key: keyOf(from + at), value: valueOf(load) }) }),
+        newRequestOp({
+          requestPut: newPutRequest({ key: keyOf((from + at) % load.keys), value: valueOf(load) }),
+        }),
       );
       const startedAt = performance.now();
       await callOnce(connection, `${KV}Txn`, encodeTxnRequest(newTxnRequest({ success })));
@@ -215,26 +244,41 @@ export async function fill(load: Load): Promise<Result> {
   await Promise.all(Array.from({ length: FILL_AT_A_TIME }, worker));
   connection.close();
   return {
-    perSecond: (load.keys / (performance.now() - start)) * 1000,
-    answers: load.keys,
+    perSecond: (puts / (performance.now() - start)) * 1000,
+    answers: puts,
     p50: quantileOf(latencies, 0.5),
     p99: quantileOf(latencies, 0.99),
     max: quantileOf(latencies, 1),
   };
 }
 
-/** Measures puts during a compaction of the whole history. */
-export async function compact(load: Load): Promise<Result> {
+/** Measures puts from the request for a compaction until its end. Every server gets the same history to remove. */
+export async function compact(load: CompactionLoad): Promise<CompactionResult> {
   const connection = await GrpcConnection.open(load.url);
-  const puts = unary("put", load);
-  await delay(load.warmUpSeconds * 1000);
-  const put = encodePutRequest(newPutRequest({ key: keyOf(0), value: valueOf(load) }));
-  const { header } = decodePutResponse(await callOnce(connection, `${KV}Put`, put));
-  const revision = header?.revision ?? 0;
-  await callOnce(connection, `${KV}Compact`, encodeCompactionRequest(newCompactionRequest({ revision })));
-  const result = await puts;
+  const createRevision = async (): Promise<number> => {
+    const put = encodePutRequest(newPutRequest({ key: keyOf(0), value: valueOf(load) }));
+    return decodePutResponse(await callOnce(connection, `${KV}Put`, put)).header?.revision ?? 0;
+  };
+  const compactTo = async (revision: number): Promise<void> => {
+    const request = newCompactionRequest({ revision, physical: true });
+    await callOnce(connection, `${KV}Compact`, encodeCompactionRequest(request));
+    // A hash reads the file, so it waits for any deletions that the server has only queued.
+    await callOnce(connection, Maintenance.Hash.path, new Uint8Array(0));
+  };
+  // A faster server has more revisions left from earlier rounds.
+  await compactTo(await createRevision());
+  await fill(load, load.history);
+  const revision = await createRevision();
+  const connections = await openAll(load);
+  const meter = new Meter({ ...load, seconds: Number.POSITIVE_INFINITY });
+  const compactAfterWarmUp = async (): Promise<void> => {
+    await delay(load.warmUpSeconds * 1000);
+    await compactTo(revision);
+    meter.stop();
+  };
+  const [result] = await Promise.all([callRepeatedly("put", load, connections, meter), compactAfterWarmUp()]);
   connection.close();
-  return result;
+  return { ...result, compactionSeconds: meter.seconds };
 }
 
 async function openAll({ url, connections, clients }: Load): Promise<readonly GrpcConnection[]> {

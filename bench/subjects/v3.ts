@@ -1,10 +1,10 @@
-/** Compares the v3 API with the newest installed etcd, on one node and three. Also measures memory and restart time with many keys. */
+/** Compares the v3 API with the newest installed etcd, on one node and three. Also measures compactions, and memory and restart time with many keys. */
 import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
 import { runLoad } from "../load/run-load.ts";
-import type { Result } from "../load/work.ts";
+import type { Load, Result } from "../load/work.ts";
 import { cpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
@@ -25,6 +25,9 @@ const WARM_UP_SECONDS = 1;
 const WARM_UP_CLIENTS = 1000;
 /** The target ratios over etcd, by the number of clients. */
 const AIMS = { one: 0.9, many: 1.8 };
+const COMPACTION_CLIENTS = 100;
+/** The history grows with `--seconds`, so that a compaction takes roughly as long as another measurement. */
+const HISTORY_PER_SECOND = 40_000;
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
 
 interface Step {
@@ -40,7 +43,6 @@ const STEPS: readonly Step[] = [
   { work: "txn", what: "txn (compare, put, range)", clients: [1000] },
   { work: "watch", what: "events of one key to its watchers", clients: [1000] },
   { work: "keepAlive", what: "lease keepalives", clients: [1000] },
-  { work: "compact", what: "put while all is compacted", clients: [100] },
 ];
 
 interface Contender {
@@ -53,20 +55,31 @@ export async function measureV3(run: Run): Promise<Report> {
   const { kinds, missing } = v3Kinds("v3");
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
-    const contenders: Contender[] = [];
-    for (const [at, kind] of kinds.entries()) {
-      const nodes = await startCluster(run, kind, `v3-${at}-of-${size}`, size, QUOTA);
-      contenders.push({ kind, nodes, leader: await leaderOf(nodes) });
-    }
-    // Filling first gives reads something to find and keeps the number of keys constant.
-    for (const { leader } of contenders) await load(run, leader, { work: "fill", keys: KEYS });
-    for (const { leader } of contenders) await warmUp(run, leader);
+    const contenders = await startContenders(run, kinds, "v3", size);
     for (const step of STEPS) {
       for (const clients of step.clients) comparisons.push(await measureStep(run, contenders, step, clients));
     }
     for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
   }
   return { comparisons, missing };
+}
+
+/** Starts a cluster of each kind, fills it and warms it up. */
+async function startContenders(
+  run: Run,
+  kinds: readonly NodeKind[],
+  name: string,
+  size: number,
+): Promise<readonly Contender[]> {
+  const contenders: Contender[] = [];
+  for (const [at, kind] of kinds.entries()) {
+    const nodes = await startCluster(run, kind, `${name}-${at}-of-${size}`, size, QUOTA);
+    contenders.push({ kind, nodes, leader: await leaderOf(nodes) });
+  }
+  // Filling first gives reads something to find and keeps the number of keys constant.
+  for (const { leader } of contenders) await load(run, leader, { work: "fill", keys: KEYS });
+  for (const { leader } of contenders) await warmUp(run, leader);
+  return contenders;
 }
 
 async function measureStep(
@@ -87,6 +100,38 @@ async function measureStep(
   });
   const kinds = contenders.map(({ kind }) => kind);
   return compare(title, "/s", "more", kinds, rounds, clients === 1 ? AIMS.one : AIMS.many);
+}
+
+/** Reports the compaction's duration beside the rate of puts, because a server could keep that rate by compacting slowly. */
+export async function measureCompaction(run: Run): Promise<Report> {
+  const { kinds, missing } = v3Kinds("v3/compaction");
+  const history = run.seconds * HISTORY_PER_SECOND;
+  const comparisons: Comparison[] = [];
+  for (const size of [1, 3]) {
+    const contenders = await startContenders(run, kinds, "v3-compaction", size);
+    const what = `compaction of ${history.toLocaleString("en-US")} revisions, ${plural(size, "node")}`;
+    const rounds = await alternate(contenders, run.rounds, async ({ kind, leader }) => {
+      const result = await runLoad(run, "compact", {
+        ...describeLoad(run, leader, COMPACTION_CLIENTS, KEYS),
+        history,
+      });
+      const { perSecond, compactionSeconds } = result;
+      progress(`  ${what}: ${kind.name} ${compactionSeconds.toFixed(2)} s, ${Math.round(perSecond)} puts/s`);
+      return result;
+    });
+    const rates = rounds.map((results) =>
+      results.map(({ perSecond, p50, p99 }) => ({ value: perSecond, p50Ms: p50, p99Ms: p99 })),
+    );
+    const durations = rounds.map((results) =>
+      results.map(({ compactionSeconds }) => ({ value: compactionSeconds })),
+    );
+    comparisons.push(
+      compare(`v3 put during a ${what}, ${COMPACTION_CLIENTS} clients`, "/s", "more", kinds, rates, 1),
+      compare(`v3 ${what}, beside those puts`, "s", "less", kinds, durations),
+    );
+    for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
+  }
+  return { comparisons, missing };
 }
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
@@ -134,10 +179,14 @@ export async function warmUp(run: Run, leader: Node): Promise<void> {
 
 export function load(
   run: Run,
-  { url }: Node,
+  node: Node,
   { work, clients = 1, keys = KEYS }: { work: Work; clients?: number; keys?: number },
 ): Promise<Result> {
-  return runLoad(run, work, {
+  return runLoad(run, work, describeLoad(run, node, clients, keys));
+}
+
+function describeLoad(run: Run, { url }: Node, clients: number, keys: number): Load {
+  return {
     url,
     clients,
     connections: MANY_CONNECTIONS,
@@ -145,5 +194,5 @@ export function load(
     warmUpSeconds: WARM_UP_SECONDS,
     keys,
     valueBytes: VALUE_BYTES,
-  });
+  };
 }
