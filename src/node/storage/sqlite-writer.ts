@@ -11,19 +11,31 @@ const GROUP_ROWS = 32;
 
 type Column = number | Uint8Array;
 
+/** Consecutive revisions: either several subs of one main, or the same sub of several mains. */
+interface Run {
+  readonly main: number;
+  readonly sub: number;
+  lastMain: number;
+  lastSub: number;
+}
+
 export class FileWriter implements BatchTarget {
   readonly #putRevision: Database.Statement<Column[]>;
   readonly #putGroup: Database.Statement<Column[]>;
   /** The columns of the revisions that wait for a full group. */
   #group: Column[] = [];
-  readonly #deleteRevision: Database.Statement<[number, number]>;
+  readonly #deleteSubs: Database.Statement<[main: number, first: number, last: number]>;
+  readonly #deleteMains: Database.Statement<[first: number, last: number, sub: number]>;
+  /** The revisions that wait to be deleted with one statement. It is undefined unless `#group` is empty. */
+  #run: Run | undefined;
   readonly #put: Database.Statement<[string, Uint8Array, Uint8Array]>;
   readonly #delete: Database.Statement<[string, Uint8Array]>;
 
   constructor(db: Database.Database) {
     this.#putRevision = db.prepare(`${INSERT} (?, ?, ?, ?)`);
     this.#putGroup = db.prepare(`${INSERT} ${Array(GROUP_ROWS).fill("(?, ?, ?, ?)").join()}`);
-    this.#deleteRevision = db.prepare("DELETE FROM revision WHERE main = ? AND sub = ?");
+    this.#deleteSubs = db.prepare("DELETE FROM revision WHERE main = ? AND sub BETWEEN ? AND ?");
+    this.#deleteMains = db.prepare("DELETE FROM revision WHERE main BETWEEN ? AND ? AND sub = ?");
     this.#put = db.prepare(
       "INSERT INTO item (bucket, key, value) VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET value = excluded.value",
     );
@@ -32,18 +44,21 @@ export class FileWriter implements BatchTarget {
 
   /** `value` must not change until `flush`. */
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
+    this.#deleteRun();
     if (this.#group.push(main, sub, isTombstone ? 1 : 0, value) < GROUP_ROWS * COLUMNS) return;
     this.#putGroup.run(...this.#group);
     this.#group = [];
   }
 
   flush(): void {
+    this.#deleteRun();
     while (this.#group.length > 0) this.#putRevision.run(...this.#group.splice(0, COLUMNS));
   }
 
   deleteRevision(main: number, sub: number): void {
+    if (this.#run !== undefined && extendRun(this.#run, main, sub)) return;
     this.flush();
-    this.#deleteRevision.run(main, sub);
+    this.#run = { main, sub, lastMain: main, lastSub: sub };
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
@@ -53,4 +68,22 @@ export class FileWriter implements BatchTarget {
   delete(bucket: Bucket, key: Uint8Array): void {
     this.#delete.run(bucket, key);
   }
+
+  #deleteRun(): void {
+    if (this.#run === undefined) return;
+    const { main, sub, lastMain, lastSub } = this.#run;
+    this.#run = undefined;
+    if (main === lastMain) this.#deleteSubs.run(main, sub, lastSub);
+    else this.#deleteMains.run(main, lastMain, sub);
+  }
+}
+
+/** Adds a revision if it is the next one of the run. @returns whether it was. */
+function extendRun(run: Run, main: number, sub: number): boolean {
+  const isNextSub = main === run.main && main === run.lastMain && sub === run.lastSub + 1;
+  const isNextMain = sub === run.sub && sub === run.lastSub && main === run.lastMain + 1;
+  if (!isNextSub && !isNextMain) return false;
+  run.lastMain = main;
+  run.lastSub = sub;
+  return true;
 }

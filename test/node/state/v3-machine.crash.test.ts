@@ -106,7 +106,9 @@ test("a compaction of several chunks of the index changes nothing visible at any
     for (let before = 0; kv.compactSlice(1); before = kv.compactedCount)
       await step(kv.compactedCount > before ? "deletion" : "scan");
   }, finishCompaction);
-  expect(steps.lastIndexOf("scan")).toBeGreaterThan(steps.indexOf("deletion"));
+  const scans = steps.slice(0, steps.indexOf("deletion")).filter((name) => name === "scan");
+  expect(scans.length).toBeGreaterThan(1);
+  expect(kv.compactedCount).toBeGreaterThan(1);
 });
 
 test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)", async (seed) => {

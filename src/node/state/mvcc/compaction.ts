@@ -3,14 +3,14 @@
  * After a crash, the work resumes from the state in the backend. Pure.
  * Source: etcd `server/mvcc/kvstore_compaction.go`.
  */
-import type { Backend, RevisionId } from "#node/storage/backend.ts";
+import type { Backend } from "#node/storage/backend.ts";
 import {
   decodeRevisionKey,
   encodeRevisionKey,
   FINISHED_COMPACTION,
   SCHEDULED_COMPACTION,
 } from "#node/storage/revision-key.ts";
-import { type DroppedRevisions, subOf } from "./key-history.ts";
+import { DeletionQueue } from "./deletion-queue.ts";
 import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 
 /** A slice that scans the index visits this many keys for each revision that a deleting slice may remove. */
@@ -37,10 +37,7 @@ export class Compaction {
   #deletedCount = 0;
   /** The key at which the index scan resumes, or undefined once the scan is complete. */
   #next: string | undefined;
-  /** Revisions that have left the index but are still in the backend, with one list for each key. */
-  readonly #dropped: DroppedRevisions[] = [];
-  /** The position of the next revision to delete, in the last list of `#dropped`. */
-  #position = 0;
+  readonly #dropped = new DeletionQueue();
 
   /** @param finished The revision of the last completed compaction. */
   constructor(store: KeyStore, finished: number) {
@@ -69,11 +66,12 @@ export class Compaction {
    * @returns whether there is more to do.
    */
   slice(isPinned: (revision: number) => boolean, deletesMax: number): boolean {
-    if (this.#dropped.length > 0) {
-      this.#deleteSome(deletesMax);
-      return true;
-    }
     if (this.#next === undefined) {
+      // Deleting starts after the scan, because only then is the order of all revisions known.
+      if (!this.#dropped.isEmpty) {
+        this.#deleteSome(deletesMax);
+        return true;
+      }
       if (this.#current > this.#finished) this.#finish();
       if (this.#scheduled === this.#current) return false;
       this.#current = this.#scheduled;
@@ -87,19 +85,8 @@ export class Compaction {
     return true;
   }
 
-  /**
-   * Deletes each key's revisions from the oldest on. A restart, a snapshot and a hash all take a key's newest stored
-   * revision for its state, so a tombstone must outlive the values that it hides.
-   */
   #deleteSome(deletesMax: number): void {
-    const some: RevisionId[] = [];
-    for (let list = this.#dropped.at(-1); list !== undefined; list = this.#dropped.at(-1)) {
-      for (; this.#position < list.length && some.length < deletesMax; this.#position += 3)
-        some.push({ main: list[this.#position] ?? 0, sub: subOf(list[this.#position + 1] ?? 0) });
-      if (this.#position < list.length) break;
-      this.#dropped.pop();
-      this.#position = 0;
-    }
+    const some = this.#dropped.take(deletesMax);
     this.#store.backend.deleteRevisions(some);
     this.#deletedCount += some.length;
   }

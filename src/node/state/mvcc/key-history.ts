@@ -138,7 +138,7 @@ export class KeyHistory {
    * @param dropped Receives the dropped list without a copy, so that even a million revisions are dropped quickly.
    * @returns whether the history is now empty.
    */
-  compact(revision: number, dropped: DroppedRevisions[]): boolean {
+  compact(revision: number, dropped: { push(list: DroppedRevisions): void }): boolean {
     const newest = this.#newestAt(revision);
     if (newest === -1) return false;
     const isOldTombstone = (this.#packedSubAt(newest) & 1) === 1 && this.mainAt(newest) < revision;
@@ -146,16 +146,14 @@ export class KeyHistory {
     if (first === 0) return false;
     const list = this.#older ?? [];
     this.#older = undefined;
-    dropped.push(list);
-    if (first * 3 > list.length) {
-      list.push(this.main, this.packedSub, this.bytes);
-      return true;
-    }
-    if (first * 3 < list.length) {
+    const isEmpty = first * 3 > list.length;
+    if (isEmpty) list.push(this.main, this.packedSub, this.bytes);
+    else if (first * 3 < list.length) {
       this.#older = list.slice(first * 3);
       list.length = first * 3;
     }
-    return false;
+    dropped.push(list);
+    return isEmpty;
   }
 
   /** Returns the position of the newest put or tombstone at or before `revision`, or -1. */

@@ -145,6 +145,19 @@ test("a compaction slice removes at most 1000 revisions", () => {
   expect(most).toBe(1000);
 });
 
+test("a compaction removes the revisions of all keys in the order in which they were written", () => {
+  const backend = new MemoryBackend();
+  const space = open(backend);
+  // These keys fill several chunks of the index, and their order is not that of their revisions.
+  for (let at = 0; at < 1500; at += 1) space.put(putOf(String((at * 7) % 600)));
+  space.compact(space.revision);
+  while (space.compactSlice(50)) {
+    const mains = [...backend.revisions(0)].map(({ main }) => main);
+    expect(mains[0]).toBe(2 + space.compactedCount);
+  }
+  expect(space.compactedCount).toBe(900);
+});
+
 test("a deleted key stays deleted, and HashKV stays the same, wherever a restart interrupts the compaction", async () => {
   const hashes = new Set<number>();
   for (let slices = 0, isMore = true; isMore; slices += 1) {

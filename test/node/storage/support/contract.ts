@@ -95,6 +95,17 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect(mains(backend.revisions(0))).toEqual(["2/0", "4/0", "5/0", "6/0", "7/0", "9/0"]);
     });
 
+    test("stay if they lie between or beside deleted ones", async () => {
+      const backend = await opened();
+      for (let main = 2; main < 10; main += 1) for (const sub of [0, 1, 2]) write(backend, main, sub);
+      const before = mains(backend.revisions(0));
+      // Runs of mains and of subs turn into each other, have gaps, and go backwards.
+      const deleted = "2/0 3/0 4/0 4/1 4/2 5/2 7/2 8/0 8/1 9/1 6/0 6/2".split(" ");
+      backend.deleteRevisions(deleted.map((id) => ({ main: Number(id[0]), sub: Number(id[2]) })));
+      await backend.makeDurable();
+      expect(mains(backend.revisions(0))).toEqual(before.filter((id) => !deleted.includes(id)));
+    });
+
     test("cannot be put twice or out of order", async () => {
       const backend = await opened();
       write(backend, 5, 1);
