@@ -35,7 +35,7 @@ function* itemsOf(
   bucket: Bucket | typeof KEY_BUCKET,
 ): Generator<readonly [key: Uint8Array, value: Uint8Array]> {
   if (bucket === KEY_BUCKET) {
-    for (const { main, sub, isTombstone, value } of contents.revisions())
+    for (const { main, sub, isTombstone, value } of contents.revisions(0, "borrowed"))
       yield [encodeRevisionKey(main, sub, isTombstone), value];
     return;
   }
@@ -56,7 +56,7 @@ export function hashKvOf(
   const isKept = keptOf(contents, revision, compactRevision, isCompaction);
   const crc = new Crc();
   crc.add(utf8Encode(KEY_BUCKET));
-  for (const stored of contents.revisions()) {
+  for (const stored of contents.revisions(0, "borrowed")) {
     const { main, sub, isTombstone, value } = stored;
     if (main > revision) break;
     if (main <= compactRevision && !isKept(stored)) continue;
@@ -80,22 +80,20 @@ function keptOf(
   isCompaction: boolean,
 ): (stored: StoredRevision) => boolean {
   if (compactRevision < 1) return () => false;
-  const changed = new Set<string>();
-  const left = new Set<string>();
-  for (const { main, isTombstone, value } of contents.revisions(compactRevision + 1)) {
+  /** The keys that have changed since the compaction, and whether each is left. */
+  const changed = new Map<string, boolean>();
+  for (const { main, isTombstone, value } of contents.revisions(compactRevision + 1, "borrowed")) {
     if (main > revision) break;
-    const key = keyOf(value);
-    changed.add(key);
-    if (isTombstone && !(isCompaction && main === revision)) left.delete(key);
-    else left.add(key);
+    changed.set(keyOf(value), !isTombstone || (isCompaction && main === revision));
   }
+  const isAnyLeft = [...changed.values()].includes(true);
   // A finished compaction leaves one revision of each key. This usual case needs no further scan, and no list of all keys.
   const finished = contents.entries("meta").find(([name]) => name === FINISHED_COMPACTION)?.[1];
   const isFinished = finished !== undefined && decodeRevisionKey(finished).main === compactRevision;
-  if (isFinished && (left.size > 0 || changed.size === 0))
+  if (isFinished && (isAnyLeft || changed.size === 0))
     return ({ isTombstone, value }) => !isTombstone && !changed.has(keyOf(value));
   const newest = newestAt(contents, compactRevision);
-  if (left.size === 0 && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
+  if (!isAnyLeft && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
   let ordinal = 0;
   return ({ value }) => newest.get(keyOf(value)) === ordinal++ && !changed.has(keyOf(value));
 }
@@ -104,7 +102,7 @@ function keptOf(
 function newestAt(contents: Revisions, revision: number): ReadonlyMap<string, number> {
   const ordinals = new Map<string, number>();
   let ordinal = 0;
-  for (const { main, isTombstone, value } of contents.revisions()) {
+  for (const { main, isTombstone, value } of contents.revisions(0, "borrowed")) {
     if (main > revision) break;
     if (isTombstone) ordinals.delete(keyOf(value));
     else ordinals.set(keyOf(value), ordinal);
@@ -119,7 +117,7 @@ const KEY_TAG = 0x0a;
 function keyOf(value: StoredRevision["value"]): string {
   const length = value[1] ?? 0;
   // Fast path: the key is the first field, and usually has a one-byte length.
-  if (value[0] === KEY_TAG && length < 0x80) return latin1Of(value.subarray(2, 2 + length));
+  if (value[0] === KEY_TAG && length < 0x80) return latin1Of(value, 2, Math.min(2 + length, value.length));
   const reader = new Reader(value, "key value");
   while (reader.next()) {
     if (reader.field === 1) return latin1Of(reader.bytes());

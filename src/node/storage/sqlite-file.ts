@@ -17,7 +17,7 @@ import {
   SQLITE_FORMAT,
   type StoredRevision,
 } from "./backend.ts";
-import type { Contents, RevisionSize } from "./contents.ts";
+import type { Contents, RevisionSize, ValueLifetime } from "./contents.ts";
 import { damaged, sqliteFailure } from "./sqlite-failure.ts";
 
 export const PAGE_BYTES = 4096;
@@ -71,6 +71,8 @@ interface Slice {
   readonly revisions: readonly StoredRevision[];
   /** The row number at which the next slice starts. */
   readonly next: number;
+  /** The memory of all values. */
+  readonly buffer?: ArrayBuffer;
 }
 
 type NoRows = readonly [last: null];
@@ -158,7 +160,7 @@ export class FileContents implements Contents {
   readonly #value: Database.Statement<[number, number], Buffer>;
   readonly #last: Database.Statement<[], RevisionId>;
   readonly #numberFrom: Database.Statement<[number, number], number>;
-  readonly #values: Database.Statement<[number, number], Buffer>;
+  readonly #values: Database.Statement<[number, number], Buffer<ArrayBuffer>>;
   readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
   /** The row limit for the next slice: as many rows as would have filled the previous one, but at most twice its length. */
   #sliceRows = SLICE_ROWS_MAX;
@@ -181,7 +183,7 @@ export class FileContents implements Contents {
         "SELECT number FROM revision WHERE (main, sub) >= (?, ?) ORDER BY main, sub LIMIT 1",
       )
       .pluck();
-    this.#values = db.prepare<[number, number], Buffer>(VALUES).pluck();
+    this.#values = db.prepare<[number, number], Buffer<ArrayBuffer>>(VALUES).pluck();
     this.#sizes = db.prepare<[number, number], Numbers | NoRows>(NUMBERS).raw();
     this.#item = db
       .prepare<[string, Uint8Array], Buffer>("SELECT value FROM item WHERE bucket = ? AND key = ?")
@@ -209,7 +211,7 @@ export class FileContents implements Contents {
     });
   }
 
-  *revisions(fromMain = 0): Generator<StoredRevision> {
+  *revisions(fromMain = 0, lifetime: ValueLifetime = "owned"): Generator<StoredRevision> {
     const first = attempt(this.#path, () => this.#numberFrom.get(fromMain, 0));
     for (let next = first ?? Number.MAX_SAFE_INTEGER; ; ) {
       const from = next;
@@ -217,6 +219,8 @@ export class FileContents implements Contents {
       const slice = attempt(this.#path, () => this.#slice(from));
       if (slice.revisions.length === 0) return;
       yield* slice.revisions;
+      // The garbage collector would let dozens of slices pile up, and each new one would need fresh pages from the kernel.
+      if (lifetime === "borrowed") slice.buffer?.transfer(0);
       next = slice.next;
     }
   }
@@ -256,7 +260,8 @@ export class FileContents implements Contents {
     const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(at, 1));
     assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
     this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
-    return { revisions, next: rows === sizes.length ? row[0] + 1 : this.#after(revisions) };
+    const next = rows === sizes.length ? row[0] + 1 : this.#after(revisions);
+    return { revisions, next, buffer: bytes.buffer };
   }
 
   /** Returns the number of the row after the last of `revisions`. */
@@ -287,18 +292,16 @@ function rowsWithin(sizes: readonly RevisionSize[]): number {
 }
 
 function sizesIn([, mains, marks, lengths]: Numbers): RevisionSize[] {
-  const eachMark = marks.split(",");
-  const eachLength = lengths.split(",");
-  return mains.split(",").map((main, i) => {
-    const mark = Number(eachMark[i]);
-    return {
-      main: Number(main),
-      sub: Math.floor(mark / 2),
-      isTombstone: mark % 2 === 1,
-      valueBytes: Number(eachLength[i]),
-    };
+  const eachMark = parseNumbers(marks);
+  const eachLength = parseNumbers(lengths);
+  return parseNumbers(mains).map((main, i) => {
+    const mark = eachMark[i] ?? 0;
+    return { main, sub: Math.floor(mark / 2), isTombstone: mark % 2 === 1, valueBytes: eachLength[i] ?? 0 };
   });
 }
+
+/** Unlike `split`, the JSON parser creates no string for each number. */
+const parseNumbers = (list: string): number[] => JSON.parse(`[${list}]`) as number[];
 
 /** Turns SQLite and file system errors into EnvironmentErrors. */
 export function attempt<T>(path: string, work: () => T): T {

@@ -47,6 +47,12 @@ const COPY_PAGES = 1024;
 /** A snapshot must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
+/**
+ * After this time, a compaction's hash rests as long as it works. It reads the whole database, and would otherwise take half
+ * of a shared core from the requests. A lower thread priority is not possible under our systemd units.
+ */
+const FULL_SPEED_MS = 500;
+
 const CLOSED = new EnvironmentError(
   "view_closed",
   "the view of the v3 database is closed, or was never opened",
@@ -58,6 +64,8 @@ export class ViewReader {
   /** The open view, or the reason why there is none. */
   #state: FileView | SqliteFailure;
   #running = 0;
+  /** A scan rests for as long as it has worked since this time. */
+  #workingSince = Number.POSITIVE_INFINITY;
   /** Restarted after each response. */
   readonly #idle = setTimeout(() => this.#running === 0 && this.#close(), IDLE_MS).unref();
 
@@ -86,6 +94,7 @@ export class ViewReader {
     try {
       // The scan of a closed view is aborted, to save disk bandwidth.
       const view = new FileView(path, () => {
+        this.#rest();
         if (Atomics.load(barrier, BARRIER_STATE) === BARRIER.ended) throw CLOSED;
       });
       if (Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.begun) === BARRIER.ready)
@@ -102,6 +111,8 @@ export class ViewReader {
     const view = this.#state;
     if (!(view instanceof FileView)) return { call, failure: view };
     this.#running += 1;
+    const isPaced = request.type === "hashKv" && request.isCompaction;
+    this.#workingSince = isPaced ? performance.now() + FULL_SPEED_MS : Number.POSITIVE_INFINITY;
     try {
       return { call, value: await view.execute(request) };
     } catch (error) {
@@ -110,6 +121,14 @@ export class ViewReader {
       this.#running -= 1;
       this.#idle.refresh();
     }
+  }
+
+  /** Closing the view ends the rest. */
+  #rest(): void {
+    const workedMs = performance.now() - this.#workingSince;
+    if (workedMs <= 0) return;
+    Atomics.wait(this.#barrier, BARRIER_STATE, BARRIER.begun, workedMs);
+    this.#workingSince = performance.now();
   }
 
   /** Ends the read transaction, so that SQLite can truncate its log. */

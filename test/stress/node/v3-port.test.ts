@@ -144,9 +144,7 @@ describe("one member", () => {
     await expect(node.v3.database.hashKv(39)).rejects.toBe(RPC_ERRORS.compacted);
     await expect(node.v3.database.hashKv(99)).rejects.toBe(RPC_ERRORS.futureRevision);
     // Hashed before it was removed: with the compaction before.
-    await until(() => node.v3.node.machine.kv.compactRevision === 40);
-    let { compactRevision } = await node.v3.database.hashKv(40);
-    while (compactRevision !== -1) ({ compactRevision } = await node.v3.database.hashKv(40));
+    expect(await node.v3.database.hashKv(40)).toMatchObject({ compactRevision: -1 });
   });
 
   test("compacts automatically with a periodic retention", async () => {

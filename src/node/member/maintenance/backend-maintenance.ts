@@ -82,8 +82,9 @@ export class BackendMaintenance implements DatabasePort {
     this.#compaction.begin();
   }
 
-  waitCompacted(revision: number): Promise<void> {
-    return this.#compaction.done(revision);
+  /** Also waits for the compaction's hash, which etcd computes while it removes the revisions. */
+  async waitCompacted(revision: number): Promise<void> {
+    await Promise.all([this.#compaction.done(revision), this.hashes.latest]);
   }
 
   hash(signal?: AbortSignal): Promise<number> {

@@ -42,6 +42,11 @@ export class KeyspaceHashes {
     return this.#kept;
   }
 
+  /** Resolves when the hash of the latest compaction is stored or has failed. */
+  get latest(): Promise<void> {
+    return this.#latest;
+  }
+
   /**
    * @param revision 0 means the current revision. A negative one precedes all revisions.
    * @throws EnvironmentError, RefusedError, RpcError tooManyRequests, the reason of `signal`.
@@ -80,7 +85,7 @@ export class KeyspaceHashes {
     return this.#latest;
   }
 
-  /** Resolves when the hash of the latest compaction is stored or has failed, or after `STORED_WAIT_MS_MAX`. */
+  /** Like `latest`, but waits no longer than `STORED_WAIT_MS_MAX`. */
   stored(): Promise<void> {
     return new Promise((resolve) => {
       setTimeout(resolve, STORED_WAIT_MS_MAX).unref();
