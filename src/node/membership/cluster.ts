@@ -74,6 +74,10 @@ export class Cluster {
     return [...this.#members.values()].toSorted(compareMembers);
   }
 
+  get memberCount(): number {
+    return this.#members.size;
+  }
+
   /** A removed id can never be added again. */
   get removedIds(): readonly bigint[] {
     return [...this.#removed];

@@ -318,6 +318,7 @@ export class Replica {
       this.#leaderTasks.fetchVersionsIfDue(this.#now);
     }
     this.#snapshots.begin();
+    this.#snapshots.dropUnneededEntries();
   }
 
   #handleReady(ready: Ready): void {

@@ -44,6 +44,16 @@ export class SnapshotKeeper {
     this.#entryBytes += payloadSize(entries);
   }
 
+  /**
+   * Drops the applied entries of a leader without peers from memory. Once its log has been compacted, a new member needs a
+   * snapshot anyway. Entries that stayed until the next snapshot would need a full garbage collection.
+   */
+  dropUnneededEntries(): void {
+    const { core, state, log } = this.#context;
+    if (core.raft.role !== "leader" || log.firstIndex() === 1 || this.#hasPeers) return;
+    log.compact(Math.min(state.applied, log.lastIndex()));
+  }
+
   /** Starts a snapshot after enough entries or a new storage version, or if a peer needs one. */
   begin(): void {
     const { settings, state, log, effects } = this.#context;
@@ -83,9 +93,8 @@ export class SnapshotKeeper {
 
   saved(index: number): void {
     this.#isSaving = false;
-    const { settings, state } = this.#context;
     // A member without peers needs no entries for them, because a new member starts from a snapshot.
-    const kept = state.cluster.members.length > 1 ? settings.snapshotCatchUpEntries : 0;
+    const kept = this.#hasPeers ? this.#context.settings.snapshotCatchUpEntries : 0;
     // Compact at least entry 1, so that an empty member gets a snapshot rather than the founding entries.
     this.#compactTo = Math.max(1, index - kept);
     this.compact();
@@ -103,6 +112,10 @@ export class SnapshotKeeper {
     if (this.#compactTo === 0 || this.#context.settings.connections.snapshotsInFlight > 0) return;
     this.#context.log.compact(this.#compactTo);
     this.#compactTo = 0;
+  }
+
+  get #hasPeers(): boolean {
+    return this.#context.state.cluster.memberCount > 1;
   }
 
   #startAt(index: number): void {

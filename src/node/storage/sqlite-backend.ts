@@ -33,7 +33,7 @@ import {
 } from "./writer-protocol.ts";
 
 /** The two caches and the unwritten changes make up the backend's memory use. */
-const REVISION_CACHE_BYTES = 32 * 1024 * 1024;
+const REVISION_CACHE_BYTES = 8 * 1024 * 1024;
 const VALUE_CACHE_BYTES = 32 * 1024 * 1024;
 /** Changes go to the writer in chunks of this size, so that it can work while the transaction is still open. */
 const CHUNK_BYTES = 256 * 1024;

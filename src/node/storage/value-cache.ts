@@ -4,6 +4,9 @@
  * It has two generations. A used value moves to the young one. When that is full, it replaces the old one, whose values
  * are evicted. A hit is therefore one Map lookup, with no list to update.
  *
+ * A value is kept only when it is read for the second time. The values of a long list are read once, and would otherwise
+ * stay just long enough to need a full garbage collection.
+ *
  * Against lru-cache 11 on Node 26, with 290-byte values: a hit among 30,000 keys takes 53 ns instead of 108, and a miss
  * 175 ns instead of 425. A full cache has 2 MB of bookkeeping instead of 10. In exchange, a working set is only sure to
  * fit if it is below half of the size limit.
@@ -14,8 +17,9 @@ const ENTRY_BYTES = 200;
 
 export class ValueCache<K> {
   readonly #halfBytes: number;
-  #young = new Map<K, Uint8Array>();
-  #old = new Map<K, Uint8Array>();
+  /** A key that has been read only once has no value. */
+  #young = new Map<K, Uint8Array | undefined>();
+  #old = new Map<K, Uint8Array | undefined>();
   #youngBytes = 0;
 
   constructor(bytesMax: number) {
@@ -30,16 +34,22 @@ export class ValueCache<K> {
     return old;
   }
 
-  /** A key's value must never change. */
+  /** Call after `get` has missed. A key's value must never change. */
   set(key: K, value: Uint8Array): void {
     const bytes = value.length + ENTRY_BYTES;
     if (bytes > this.#halfBytes) return;
+    if (this.#young.has(key)) {
+      // The first read has already counted its size.
+      this.#young.set(key, value);
+      return;
+    }
+    const isRepeated = this.#old.has(key);
     if (this.#youngBytes + bytes > this.#halfBytes) {
       this.#old = this.#young;
       this.#young = new Map();
       this.#youngBytes = 0;
     }
-    this.#young.set(key, value);
+    this.#young.set(key, isRepeated ? value : undefined);
     this.#youngBytes += bytes;
   }
 

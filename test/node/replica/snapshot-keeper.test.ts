@@ -1,7 +1,8 @@
 /** Snapshots of a whole replica: when they are taken, how the log is compacted, and how members catch up. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { addedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
+import { ReplicaLog } from "#node/replica/replica-log.ts";
 import { MessageType } from "#raft/message.ts";
 import { EMPTY, Group, type Node, put } from "../member/group.ts";
 
@@ -140,6 +141,29 @@ test("a member that joins after log compaction receives a snapshot", () => {
   expect(joined.saw("resetPeers")).toHaveLength(1);
   expect(joined.saw("published")).toHaveLength(1);
   expectEqual(group);
+});
+
+test("a member without peers keeps no applied entries after its first snapshot, and a new member still joins", () => {
+  const append = vi.spyOn(ReplicaLog.prototype, "append");
+  onTestFinished(() => append.mockRestore());
+  const group = new Group({ size: 1, options: SMALL });
+  const leader = group.ready();
+  const log = append.mock.contexts[0] as ReplicaLog;
+  expect(log.firstIndex()).toBe(1);
+  write(group, 10);
+  expect(leader.snapshot?.index).toBeLessThan(leader.replica.applied);
+  expect(log.firstIndex()).toBe(leader.replica.applied + 1);
+
+  const { id, peerUrls } = addedMember(["http://m2:2380"], false, 1);
+  const context = encodeMemberContext({ id, peerUrls, isLearner: false, name: "", clientUrls: [] });
+  leader.replica.requests.proposeConfChange({ type: "addNode", nodeId: id, context });
+  group.settle();
+  group.start({ id, name: "m2" }, EMPTY, leader.replica.cluster.members);
+  group.tick(20);
+  write(group, 1);
+  group.tick(5);
+  expectEqual(group);
+  expect(log.firstIndex()).toBeLessThan(leader.replica.applied);
 });
 
 test("a snapshot that is lost in transit is released, and a new one is sent", () => {
