@@ -39,6 +39,9 @@ export interface StoredRevision extends RevisionId {
   readonly value: Uint8Array;
 }
 
+/** A "borrowed" value is valid only until the next one is requested, which saves time and memory. */
+export type ValueLifetime = "owned" | "borrowed";
+
 /** Key and value of an item in a small bucket. The key is a latin1 string: one character for each byte. */
 export type BucketEntry = readonly [key: string, value: Uint8Array];
 
@@ -54,9 +57,8 @@ export interface Backend {
   /**
    * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into 1 MiB
    * buffers: copy a value to keep it for long.
-   * @param lifetime A "borrowed" value is valid only until the next one is requested, which saves time and memory.
    */
-  revisions(fromMain: number, lifetime?: "owned" | "borrowed"): Iterable<StoredRevision>;
+  revisions(fromMain: number, lifetime?: ValueLifetime): Iterable<StoredRevision>;
 
   /** @param key A non-empty latin1 string. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;

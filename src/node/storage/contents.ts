@@ -1,13 +1,8 @@
 /** Sequential read access to a backend, for hashes and bbolt files. Pure. */
-import type { Backend, StoredRevision } from "./backend.ts";
-
-export type ValueLifetime = "owned" | "borrowed";
+import type { Backend, StoredRevision, ValueLifetime } from "./backend.ts";
 
 export interface Contents extends Pick<Backend, "entries"> {
-  /**
-   * Iterates in order, by default from the first revision.
-   * @param lifetime A "borrowed" value is valid only until the next one is requested, which saves time and memory.
-   */
+  /** Iterates in order, by default from the first revision. */
   revisions(fromMain?: number, lifetime?: ValueLifetime): Iterable<StoredRevision>;
   /** Like `revisions`, but faster because it reads only the lengths of the values. */
   revisionSizes(): Iterable<RevisionSize>;

@@ -16,8 +16,9 @@ import {
   type RevisionId,
   SQLITE_FORMAT,
   type StoredRevision,
+  type ValueLifetime,
 } from "./backend.ts";
-import type { Contents, RevisionSize, ValueLifetime } from "./contents.ts";
+import type { Contents, RevisionSize } from "./contents.ts";
 import { damaged, sqliteFailure } from "./sqlite-failure.ts";
 
 export const PAGE_BYTES = 4096;
