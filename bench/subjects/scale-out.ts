@@ -23,7 +23,7 @@ import { newestEtcd } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
 import { inTurn } from "./front-ends.ts";
-import { type LeaderCosts, measureStoreLimit, WRITES_PER_BOOTSTRAP } from "./store-limit.ts";
+import { type LeaderCosts, measureStoreLimit } from "./store-limit.ts";
 
 /** Three front ends may cost this many times as much per request as one. */
 const COST_RATIO_MAX = 1.3;
@@ -103,8 +103,7 @@ export async function measureScaleOut(run: Run): Promise<Report> {
 /** Returns the inputs and the results of the model. @param costs One busy front end of three, and three busy ones. */
 function calculateCapacity([beside, spread]: readonly Cost[], leader: LeaderCosts): Table[] {
   assert(beside !== undefined && spread !== undefined, () => "a setup is missing");
-  // The single busy front end has combined the second writes of all members but the last with the next registration.
-  const followMicros = (beside.idleMicros * WRITES_PER_BOOTSTRAP) / (WRITES_PER_BOOTSTRAP - (MEMBERS - 1));
+  const followMicros = beside.idleMicros;
   const serveMicros = spread.busyMicros - 2 * followMicros;
   const inputs = {
     "serve, µs": serveMicros,

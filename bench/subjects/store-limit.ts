@@ -20,8 +20,8 @@ import { MEMBERS } from "../zone.ts";
 const TIMEOUT_MS = 30_000;
 /** The members of load/bootstraps.ts send 18 requests that read their token. */
 const READS_PER_MEMBER = 6;
-/** `/new` writes once. A member causes two writes, unless the next one registers at the same front end. */
-export const WRITES_PER_BOOTSTRAP = 1 + 2 * MEMBERS;
+/** `/new` writes once, and each member twice. */
+const WRITES_PER_BOOTSTRAP = 1 + 2 * MEMBERS;
 /** A front end has this many transactions in flight when it writes. */
 const SENDERS_PER_FRONT_END = 2;
 

@@ -296,7 +296,7 @@ export class EtcdRegistry implements Registry {
     const [before, after] = [clusterIn(old.record), clusterIn(current.record)];
     const isUnused =
       after?.kind === "minted" && current.record?.index === after.createdIndex && event.isCreation;
-    reader.remember(token, current, isUnused);
+    if (!isUnused) reader.remember(token, current);
     // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
     if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
     this.usage.replaced(event.modRevision, old, current);

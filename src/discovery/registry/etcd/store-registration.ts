@@ -2,9 +2,8 @@
  * Stores a registration in two writes. A complete token refuses a voting member that has already received its response,
  * but a front end can die between the commit and that response. The first write therefore stores the response as lost,
  * which lets the member retry at another front end. The second write corrects that once the response is on its way.
- * An incomplete token accepts every retry anyway, so its corrections can wait for a moment and share a write.
  */
-import { isSealed, type Token } from "#discovery/rules/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import {
   isCluster,
   markResponseLost,
@@ -31,9 +30,7 @@ export async function storeRegistration(
   const { plan, needsCorrection } = result;
   // During shutdown, the response may really be lost without anybody reporting it.
   if (needsCorrection && !stopping.aborted) {
-    const correct = asSent(plan);
-    const corrected = isSealed(plan.cluster) ? writer.update(token, correct) : writer.defer(token, correct);
-    corrected.catch((error: unknown) => {
+    writer.update(token, asSent(plan)).catch((error: unknown) => {
       if (isOutage(error)) return;
       const fields = { token: tokenHash(token), id: plan.member.id, error };
       logger.warn("could not record whether a response was delivered", fields);

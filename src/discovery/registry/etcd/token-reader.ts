@@ -11,8 +11,6 @@ import { parseRecord, type TokenRecord } from "./token-record.ts";
 /** Beyond this estimated size, the least recently used token is evicted. */
 const CACHED_BYTES_MAX = 64 * 1024 * 1024;
 const ENTRY_BYTES = 600;
-/** The same limit for tokens that nobody has used since their creation. It holds about 6,000. */
-const UNUSED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** A token's key as it was at `revision`. */
 export interface TokenVersion {
@@ -42,14 +40,9 @@ export class TokenReader {
   readonly #unsent = new Map<string, Promise<RangeResult>>();
   readonly #cache = new LRUCache<Token, TokenVersion>({
     maxSize: CACHED_BYTES_MAX,
-    sizeCalculation: estimateBytes,
+    sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
     onInsert: (_version, token, reason) => reason === "add" && this.#labels.set(hashedLabelOf(token), token),
     dispose: (_version, token, reason) => reason !== "set" && this.#labels.delete(hashedLabelOf(token)),
-  });
-  /** New tokens have a cache of their own, so that a flood of them does not evict the clusters in use. */
-  readonly #unused = new LRUCache<Token, TokenVersion>({
-    maxSize: UNUSED_BYTES_MAX,
-    sizeCalculation: estimateBytes,
   });
   /** The cached tokens by hashed label, so that DNS finds them without a read, also during an outage. */
   readonly #labels = new Map<string | undefined, Token>();
@@ -73,7 +66,7 @@ export class TokenReader {
 
   /** Returns a version that includes every change that the watch has delivered. */
   cached(token: Token): TokenVersion | undefined {
-    return this.#pinned.get(token)?.newest ?? this.#cache.get(token) ?? this.#unused.peek(token);
+    return this.#pinned.get(token)?.newest ?? this.#cache.get(token);
   }
 
   /** @throws StoreError */
@@ -144,20 +137,15 @@ export class TokenReader {
     return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }
 
-  /**
-   * @param isUnused Whether this is the version with which `/new` has created the token.
-   * @returns the newest known version, which may be newer than the given one.
-   */
-  remember(token: Token, version: TokenVersion, isUnused = false): TokenVersion {
+  /** @returns the newest known version, which may be newer than the given one. */
+  remember(token: Token, version: TokenVersion): TokenVersion {
     const known = this.cached(token);
     if (known !== undefined && known.revision >= version.revision) return known;
     if (version.revision < this.#completeSince) return version;
     const pin = this.#pinned.get(token);
     if (pin !== undefined) pin.newest = version;
-    this.#unused.delete(token);
     // Unknown tokens are not cached, or random requests could evict real clusters.
     if (version.record === undefined) this.#cache.delete(token);
-    else if (isUnused && known === undefined) this.#unused.set(version.record.state.token, version);
     else this.#cache.set(version.record.state.token, version);
     return version;
   }
@@ -166,7 +154,6 @@ export class TokenReader {
   clear(revision: number): void {
     this.#completeSince = revision;
     this.#cache.clear();
-    this.#unused.clear();
     for (const pin of this.#pinned.values()) pin.newest = undefined;
   }
 
@@ -179,10 +166,6 @@ export class TokenReader {
       { advice: "upgrade quorate or use a new token" },
     );
   }
-}
-
-function estimateBytes({ bytes }: TokenVersion): number {
-  return ENTRY_BYTES + 2 * bytes;
 }
 
 /** Whether the key exists, but its value is damaged or has a newer format. */

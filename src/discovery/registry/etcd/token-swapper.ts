@@ -84,7 +84,7 @@ export class TokenSwapper {
     const current = succeeded
       ? { revision, modRevision: revision, record, bytes }
       : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
-    // The watch has usually done this. A new token is left to it, because its texts may be slices of a large request.
+    // The watch has usually done this. It skips new tokens, so that a flood of them does not evict the clusters in use.
     if (base.record !== undefined) this.#reader.remember(token, current);
     if (current.record?.writes.includes(write) === true) return undefined;
     if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();

@@ -19,8 +19,6 @@ import type { TokenSwapper } from "./token-swapper.ts";
 
 /** An etcd waits 5 s for the response to its registration, and must get the reason for a failure before then. */
 const UPDATE_TIMEOUT_MS = 4500;
-/** The longest that a deferred update waits. If the front end dies meanwhile, the update is lost. */
-export const DEFER_MS = 250;
 const ABSENT: TokenVersion = { revision: 0, modRevision: 0, record: undefined, bytes: 0 };
 
 interface PendingUpdate {
@@ -36,9 +34,6 @@ export class TokenWriter {
   readonly #reader: TokenReader;
   readonly #swapper: TokenSwapper;
   readonly #queues = new Map<Token, { readonly updates: PendingUpdate[]; readonly drained: Promise<void> }>();
-  /** The functions that start each token's deferred updates. */
-  readonly #deferred = new Map<Token, (() => void)[]>();
-  #cancelDeferral: (() => void) | undefined;
 
   constructor(link: StoreLink, reader: TokenReader, swapper: TokenSwapper) {
     this.#link = link;
@@ -48,7 +43,6 @@ export class TokenWriter {
 
   /** @param isNew Whether the token was just minted, which saves the read. */
   update<T>(token: Token, decide: Decide<T>, isNew = false): Promise<Updated<T>> {
-    this.#startDeferred(token);
     const { promise, resolve, reject } = Promise.withResolvers<Updated<T>>();
     const update: PendingUpdate = {
       phase: "waiting",
@@ -72,38 +66,9 @@ export class TokenWriter {
     return promise.finally(cancel);
   }
 
-  /**
-   * Like `update`, for a change that can wait. If this front end updates the token within DEFER_MS, both share one write.
-   * Otherwise the deferred updates of all tokens are sent together.
-   */
-  defer<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    const { promise, resolve } = Promise.withResolvers<Updated<T>>();
-    const starts = this.#deferred.get(token) ?? [];
-    starts.push(() => resolve(this.update(token, decide)));
-    this.#deferred.set(token, starts);
-    this.#cancelDeferral ??= this.#link.timers.after(DEFER_MS, () => this.#startAllDeferred());
-    return promise;
-  }
-
-  /** Resolves when no update is left. Deferred updates start at once. */
+  /** Resolves when no update is left. */
   async settled(): Promise<void> {
-    do {
-      this.#startAllDeferred();
-      for (const { drained } of this.#queues.values()) await drained;
-    } while (this.#deferred.size > 0);
-  }
-
-  #startDeferred(token: Token): void {
-    const starts = this.#deferred.get(token);
-    if (starts === undefined) return;
-    this.#deferred.delete(token);
-    for (const start of starts) start();
-  }
-
-  #startAllDeferred(): void {
-    this.#cancelDeferral?.();
-    this.#cancelDeferral = undefined;
-    for (const token of this.#deferred.keys()) this.#startDeferred(token);
+    for (const { drained } of this.#queues.values()) await drained;
   }
 
   async #drain(token: Token, queue: PendingUpdate[], isNew: boolean): Promise<void> {

@@ -4,7 +4,6 @@ import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
-import { DEFER_MS } from "#discovery/registry/etcd/token-writer.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { codeOf } from "#lib/errors.ts";
 import { BASE_URL, HOUR_MS, listOf, longValueOf, newCluster, request } from "#test/discovery/support/make.ts";
@@ -94,62 +93,6 @@ describe("batching for etcd", () => {
       const before = etcd.revision;
       await times(250, () => create(a));
       expect(etcd.revision - before).toBe(3);
-    }),
-  );
-
-  test(
-    "stores three members of a new token with four writes and no read",
-    simulated(async (a, b, { time }) => {
-      const token = await create(b);
-      await time.sleep(100);
-      const calls: string[] = [];
-      a.machine.plan = (txn) => {
-        if (JSON.stringify(txn).includes(LAYOUT.token(token)))
-          calls.push(writesOf(txn).length > 0 ? "write" : "read");
-        return {};
-      };
-      for (const n of [1, 2, 3]) await join(a, token, n);
-      await time.sleep(2 * DEFER_MS);
-      expect(calls).toEqual(["write", "write", "write", "write"]);
-      for (const n of [1, 2, 3]) expect(await outcomeOf(join(b, token, n))).toBe("member_exists");
-    }),
-  );
-
-  test(
-    "records the responses for all incomplete tokens in one later transaction",
-    simulated(async (a, b, { etcd, time }) => {
-      const tokens = await times(5, () => create(a, 2));
-      const before = etcd.revision;
-      for (const token of tokens) await Promise.all([join(a, token, 1), time.sleep(20)]);
-      await time.sleep(DEFER_MS);
-      expect(etcd.revision - before).toBe(tokens.length + 1);
-      for (const token of tokens) {
-        await join(b, token, 2);
-        expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
-      }
-    }),
-  );
-
-  test(
-    "records a response before its loss, so that the member can still retry",
-    simulated(async (a, b, { time }) => {
-      const token = await create(a, 2);
-      const { member } = await join(a, token, 1);
-      a.discovery.responseLost(token, member.id, member.createdIndex);
-      await time.sleep(2 * DEFER_MS);
-      await join(b, token, 2);
-      expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
-    }),
-  );
-
-  test(
-    "records the remaining responses when a front end stops",
-    simulated(async (a, b) => {
-      const token = await create(a, 2);
-      await join(a, token, 1);
-      await a.discovery.close();
-      await join(b, token, 2);
-      expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
     }),
   );
 
@@ -395,13 +338,13 @@ describe("in housekeeping,", () => {
 
 test(
   "a token from before hashed labels keeps its key and its DNS name, until it is deleted",
-  simulated(async (a, b, { etcd, time }) => {
+  simulated(async (a, b, { etcd }) => {
     const state = { ...newCluster(3), expiresAt: undefined };
     const { token } = state;
     const key = LAYOUT.tokens.key + token;
     etcd.write({ type: "put", key, value: JSON.stringify({ format: 1, index: 2, writes: [], state }) });
     const other = await create(a);
-    await Promise.all([join(a, token, 1), time.sleep(100)]);
+    await join(a, token, 1);
     expect(await b.discovery.findByLabel(token)).toMatchObject({ members: [{ name: "m1" }] });
     expect(await b.discovery.findByLabel(labelOf(token))).toBeUndefined();
     const first = await b.discovery.list({ limit: 1 });
