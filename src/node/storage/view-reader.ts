@@ -1,6 +1,6 @@
 /** The reading side of a view. It holds a read transaction at one commit and scans the database on request. */
 
-import { statfsSync, statSync } from "node:fs";
+import { closeSync, fdatasyncSync, openSync, statfsSync, statSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
@@ -10,7 +10,7 @@ import { bboltFileOf } from "./bbolt-contents.ts";
 import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";
 import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
-import { createEmpty, FileContents, openFile, PAGE_BYTES } from "./sqlite-file.ts";
+import { FileContents, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import type { ThreadReply } from "./thread-calls.ts";
 import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
@@ -41,8 +41,8 @@ const IDLE_MS = 60_000;
 
 /** During a transfer, SQLite's log may grow by this much, or by the size of the database if that is larger. */
 const LOG_GROWTH_BYTES_MAX = 256 * 1024 * 1024;
-/** A copy of the SQLite file can be cancelled after this many pages. */
-const COPY_PAGES = 1024;
+/** A copy of the SQLite file is synced, and can be cancelled, after this many pages. */
+const COPY_PAGES = 4096;
 
 /** A snapshot must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
@@ -181,11 +181,8 @@ class FileView {
   }
 
   async #writeSqlite(path: string): Promise<number> {
-    await writeTemporary(path, this.#bytes, () => {
-      createEmpty(path);
-      // Closing the view ends the backup with a TypeError, which `beforeSlice` replaces.
-      return this.#db.backup(path, { progress: () => COPY_PAGES }).finally(this.#beforeSlice);
-    });
+    // Closing the view ends the backup with a TypeError, which `beforeSlice` replaces.
+    await writeTemporary(path, this.#bytes, () => copyDatabase(this.#db, path).finally(this.#beforeSlice));
     return this.#bytes;
   }
 
@@ -210,6 +207,20 @@ async function writeBbolt(contents: FileContents, path: string): Promise<number>
   const { size, chunks } = bboltFileOf(contents);
   await writeTemporary(path, size, () => writeFile(path, chunks(), { flag: "wx", mode: 0o600 }));
   return size;
+}
+
+/** SQLite syncs a backup at its end. Syncing it in steps keeps that from stalling the Raft log on the same disk. */
+async function copyDatabase(db: Database.Database, path: string): Promise<void> {
+  const descriptor = openSync(path, "wx", 0o600);
+  const progress = (): number => {
+    fdatasyncSync(descriptor);
+    return COPY_PAGES;
+  };
+  try {
+    await db.backup(path, { progress });
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 async function writeTemporary(path: string, size: number, write: () => Promise<unknown>): Promise<void> {
