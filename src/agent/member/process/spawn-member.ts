@@ -9,7 +9,7 @@ import type { Launch } from "../etcd-command.ts";
 
 const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.js" : "src/main.ts");
 /** The command that `bin/quorate` runs for a node. */
-const QUORATE = [process.execPath, "--max-semi-space-size=16", "--heap-growing-percent=300", MAIN];
+const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
 
 /** @throws EnvironmentError program_missing */
 export async function spawnMember({ argv, environment }: Launch, stdio: StdioOptions): Promise<ChildProcess> {
