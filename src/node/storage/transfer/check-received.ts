@@ -9,7 +9,7 @@ import { BUCKETS, type RevisionId } from "../backend.ts";
 import { consistentIndexOf } from "../consistent-index.ts";
 import { compareRevisions } from "../revision-key.ts";
 import { FileContents, initializeFile, PAGE_BYTES } from "../sqlite-file.ts";
-import { HEADER_BYTES, isStandalone } from "./file-header.ts";
+import { HEADER_BYTES, hasOneSchemaPage, isStandalone } from "./file-header.ts";
 
 export interface ReceivedFile {
   readonly path: string;
@@ -48,7 +48,8 @@ async function findDefectOnThread(workerData: ReceivedFile): Promise<string | un
 
 /** The work of `checkReceived`, on the calling thread. @returns the rest of a sentence about the database. */
 export function findDefect(file: ReceivedFile): string | undefined {
-  if (!isStandalone(readHeader(file.path))) return "has an unexpected header";
+  const header = readHeader(file.path);
+  if (!isStandalone(header) || !hasOneSchemaPage(header)) return "has an unexpected header";
   const db = new Database(file.path, { readonly: true, fileMustExist: true });
   try {
     // SQLite recommends both for files from elsewhere (https://sqlite.org/security.html).

@@ -1,10 +1,17 @@
-/** The part of SQLite's file header that a transfer changes. Pure. Source: https://sqlite.org/fileformat.html, section 1.3. */
+/**
+ * The first bytes of an SQLite file, which a sender changes and a receiver checks. Pure.
+ * Source: https://sqlite.org/fileformat.html, sections 1.3 and 1.6.
+ */
 
 const MODE_OFFSET = 18;
 /** The file is written and read without a log, and its pages have no reserved bytes. */
 const STANDALONE = [1, 1, 0];
 
-export const HEADER_BYTES = 100;
+/** The file's header is followed by the type of the schema's root page. */
+const SCHEMA_PAGE_TYPE_OFFSET = 100;
+const TABLE_LEAF = 0x0d;
+
+export const HEADER_BYTES = SCHEMA_PAGE_TYPE_OFFSET + 1;
 
 /** Marks a streamed file as having no log. SQLite can then read it without creating further files. */
 export async function* markStandalone(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -18,4 +25,12 @@ export async function* markStandalone(chunks: AsyncIterable<Uint8Array>): AsyncG
 
 export function isStandalone(header: Uint8Array): boolean {
   return STANDALONE.every((byte, at) => header[MODE_OFFSET + at] === byte);
+}
+
+/**
+ * Our schema fits into one page. SQLite loads a schema before it can check the file, and would practically never finish
+ * a tree whose branches all lead to the same pages.
+ */
+export function hasOneSchemaPage(header: Uint8Array): boolean {
+  return header[SCHEMA_PAGE_TYPE_OFFSET] === TABLE_LEAF;
 }

@@ -9,6 +9,9 @@ import { checkReceived, findDefect } from "#node/storage/transfer/check-received
 import { snapFolder } from "../support/files.ts";
 
 const INDEX = 40;
+const MANY_VIEWS = ["a", "b", "c"]
+  .map((name) => `CREATE VIEW ${name} AS SELECT '${"x".repeat(2000)}'`)
+  .join(";");
 
 function change(path: string, sql: string): void {
   const db = new Database(path).unsafeMode();
@@ -46,6 +49,7 @@ test.for([
   ["another format", "PRAGMA user_version = 99", "unexpected schema"],
   ["another application", "PRAGMA application_id = 1", "unexpected schema"],
   ["another page size", "PRAGMA page_size = 8192; VACUUM", "unexpected schema"],
+  ["a schema of several pages", MANY_VIEWS, "unexpected header"],
   ["a log", "PRAGMA journal_mode = WAL", "unexpected header"],
   ["an unknown bucket", "INSERT INTO item VALUES ('other', x'01', x'')", "invalid item"],
   ["an empty key", "INSERT INTO item VALUES ('lease', x'', x'')", "invalid item"],
