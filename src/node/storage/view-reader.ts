@@ -41,6 +41,8 @@ const IDLE_MS = 60_000;
 
 /** During a transfer, SQLite's log may grow by this much, or by the size of the database if that is larger. */
 const LOG_GROWTH_BYTES_MAX = 256 * 1024 * 1024;
+/** How often a transfer checks its use of the disk while it waits for the receiver. */
+const DISK_CHECK_MS = 250;
 /** A copy of the SQLite file is synced, and can be cancelled, after this many pages. */
 const COPY_PAGES = 4096;
 
@@ -68,6 +70,8 @@ export class ViewReader {
   #workingSince = Number.POSITIVE_INFINITY;
   /** Restarted after each response. */
   readonly #idle = setTimeout(() => this.#running === 0 && this.#close(), IDLE_MS).unref();
+  /** Starts with the first transfer of the SQLite file. */
+  #diskCheck: NodeJS.Timeout | undefined;
 
   /** Blocks until the writer has reached the barrier, which it does after it has committed all earlier writes. */
   constructor({ folder, barrier }: ViewData, send: (reply: ThreadReply<number>) => void) {
@@ -110,6 +114,8 @@ export class ViewReader {
   async #execute(call: number, request: ViewRequest): Promise<ThreadReply<number>> {
     const view = this.#state;
     if (!(view instanceof FileView)) return { call, failure: view };
+    if (request.type === "renew")
+      this.#diskCheck ??= setInterval(() => this.#checkDisk(view), DISK_CHECK_MS).unref();
     this.#running += 1;
     const isPaced = request.type === "hashKv" && request.isCompaction;
     this.#workingSince = isPaced ? performance.now() + FULL_SPEED_MS : Number.POSITIVE_INFINITY;
@@ -123,6 +129,17 @@ export class ViewReader {
     }
   }
 
+  /** A stalled receiver requests no chunks, but SQLite's log keeps growing and could fill the disk. */
+  #checkDisk(view: FileView): void {
+    // A running copy still needs the view, and does not wait for a receiver.
+    if (this.#running > 0) return;
+    try {
+      view.checkDiskUse();
+    } catch (error) {
+      this.#close(toFailure(view.path, error));
+    }
+  }
+
   /** Closing the view ends the rest. */
   #rest(): void {
     const workedMs = performance.now() - this.#workingSince;
@@ -132,10 +149,11 @@ export class ViewReader {
   }
 
   /** Ends the read transaction, so that SQLite can truncate its log. */
-  #close(): void {
+  #close(reason = toFailure("", CLOSED)): void {
     clearTimeout(this.#idle);
+    clearInterval(this.#diskCheck);
     if (this.#state instanceof FileView) this.#state.close();
-    this.#state = toFailure("", CLOSED);
+    this.#state = reason;
   }
 }
 
@@ -166,7 +184,8 @@ class FileView {
       case "sqlite":
         return this.#writeSqlite(request.path);
       case "renew":
-        return this.#renew();
+        this.checkDiskUse();
+        return this.#bytes;
       case "hash":
         return hashOf(this.#contents);
       case "hashKv":
@@ -174,6 +193,17 @@ class FileView {
       default:
         return unreachable(request);
     }
+  }
+
+  /** @throws EnvironmentError disk_full, view_too_old: the view must not hold back the log any longer. */
+  checkDiskUse(): void {
+    checkFreeSpace(dirname(this.path), 0);
+    const growth = this.#measureLog() - this.#logBytesAtStart;
+    if (growth <= Math.max(LOG_GROWTH_BYTES_MAX, this.#bytes)) return;
+    throw new EnvironmentError(
+      "view_too_old",
+      `the log of ${this.path} has grown by ${growth} bytes during the transfer`,
+    );
   }
 
   close(): void {
@@ -184,16 +214,6 @@ class FileView {
     // Closing the view ends the backup with a TypeError, which `beforeSlice` replaces.
     await writeTemporary(path, this.#bytes, () => copyDatabase(this.#db, path).finally(this.#beforeSlice));
     return this.#bytes;
-  }
-
-  #renew(): number {
-    checkFreeSpace(dirname(this.path), 0);
-    const growth = this.#measureLog() - this.#logBytesAtStart;
-    if (growth <= Math.max(LOG_GROWTH_BYTES_MAX, this.#bytes)) return this.#bytes;
-    throw new EnvironmentError(
-      "view_too_old",
-      `the log of ${this.path} has grown by ${growth} bytes during the transfer`,
-    );
   }
 
   /** The log is missing once a defragmentation has replaced the file. */

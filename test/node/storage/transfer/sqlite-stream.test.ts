@@ -1,7 +1,8 @@
 /** A view's SQLite file, as a leader sends it. */
+import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import type { BackendView, SqliteStream } from "#node/storage/backend.ts";
 import { generationPath } from "#node/storage/generations.ts";
@@ -15,8 +16,7 @@ const INDEX = 40;
 const LAST_MAIN = 20;
 
 /** The database is several chunks long, and still in SQLite's log. */
-function openFilled(): { backend: SqliteBackend; folder: string } {
-  const folder = snapFolder();
+function openFilled(folder = snapFolder()): { backend: SqliteBackend; folder: string } {
   createFile(generationPath(folder, 1));
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
   onTestFinished(() => backend.close());
@@ -24,6 +24,15 @@ function openFilled(): { backend: SqliteBackend; folder: string } {
     backend.putRevision(main, 0, false, new Uint8Array(250_000).fill(main));
   backend.setConsistentIndex(INDEX, 3);
   return { backend, folder };
+}
+
+/** Returns a folder on its own disk, which has 64 MiB for the member's reserve and 16 MiB for the database. */
+function mountSmallDisk({ skip }: TestContext): string {
+  const folder = snapFolder();
+  const isMounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=80m", "tmpfs", folder]).status === 0;
+  skip(!isMounted, "a real full disk needs a tmpfs, which only root can mount");
+  onTestFinished(() => void spawnSync("umount", ["-l", folder]));
+  return folder;
 }
 
 function openStream(view: BackendView): Promise<SqliteStream> {
@@ -104,6 +113,37 @@ test("a transfer in place fails when SQLite's log has grown too much", async () 
   // The added part is sparse, and SQLite ignores it.
   const growLog = (): Promise<void> => Promise.resolve(truncateSync(`${backend.path}-wal`, 300 * 2 ** 20));
   await expect(receive(stream, growLog)).rejects.toMatchObject({ code: "view_too_old" });
+});
+
+test("a transfer in place stops holding back SQLite's log even if the receiver has stalled", async () => {
+  const { backend } = openFilled();
+  const view = backend.takeView(true);
+  await openStream(view);
+  truncateSync(`${backend.path}-wal`, 300 * 2 ** 20);
+  await vi.waitFor(() => expect(view.hash()).rejects.toMatchObject({ code: "view_too_old" }), 10_000);
+  // The checkpoint for the next transfer succeeds only if the old read transaction has ended.
+  backend.put("lease", "newer than the first view", new Uint8Array(1));
+  expect((await openStream(backend.takeView(true))).isInPlace).toBe(true);
+});
+
+test("a transfer in place fails before the disk is full, and the member can still write", async (context) => {
+  const { backend, folder } = openFilled(mountSmallDisk(context));
+  const stream = await openStream(backend.takeView(true));
+  await expect(receive(stream, () => overwrite(backend))).rejects.toMatchObject({ code: "disk_full" });
+  backend.setConsistentIndex(INDEX + 2, 3);
+  expect(await backend.makeDurable()).toBe(INDEX + 2);
+  expect(readdirSync(folder).filter((name) => !name.startsWith("v3-"))).toEqual([]);
+});
+
+test("a copy is not started if it would use the member's reserve of disk space", async (context) => {
+  const { backend, folder } = openFilled(mountSmallDisk(context));
+  backend.takeView();
+  backend.put("lease", "newer than the first view", new Uint8Array(1));
+  writeFileSync(join(folder, "other"), new Uint8Array(4 * 2 ** 20));
+  await expect(openStream(backend.takeView(true))).rejects.toMatchObject({
+    code: "disk_full",
+    message: expect.stringMatching(/for a snapshot of \d+ bytes/) as string,
+  });
 });
 
 test.skipIf(!existsSync("/proc/locks"))("a transfer in place leaves SQLite's lock on the file", async () => {
