@@ -1,8 +1,9 @@
 /** Exports the database of a stopped member in etcd's format. */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { hasBboltData, readBbolt } from "#etcd/bbolt/reader.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { filesEnding } from "#lib/files/files-ending.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";
 import { consistentIndexOf } from "./consistent-index.ts";
@@ -26,8 +27,24 @@ const MODE = 0o600;
  * @param folder `member/snap`, which must not be in use.
  * @throws RefusedError no_database, newer_database; EnvironmentError.
  */
-export function exportForEtcd(folder: string): Promise<ExportResult> {
-  return exportDatabase(folder, join(folder, "db"));
+export async function exportForEtcd(folder: string): Promise<ExportResult> {
+  const result = await exportDatabase(folder, join(folder, "db"));
+  // If the member stopped before it had installed its leader's database, etcd looks for that as `INDEX.snap.db`.
+  for (const received of filesEnding(".snap.sqlite", folder)) {
+    const index = Number.parseInt(basename(received), 16);
+    if (index > result.consistentIndex) await convertReceived(received);
+  }
+  return result;
+}
+
+async function convertReceived(file: string): Promise<void> {
+  const db = openFile(file, "read");
+  try {
+    const { chunks } = bboltFileOf(new FileContents(db, file));
+    await writeFileDurably(file.replace(/\.sqlite$/, ".db"), MODE, chunks());
+  } finally {
+    db.close();
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
  * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, and so are child
  * processes, so that every operation happens where `folderStorage` sees it.
  */
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
@@ -16,7 +16,7 @@ import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { defragmentFile } from "#node/storage/defragment-file.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
-import { newestGeneration, removeGeneration } from "#node/storage/generations.ts";
+import { generationPath, newestGeneration, removeGeneration } from "#node/storage/generations.ts";
 import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
 import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
@@ -212,7 +212,11 @@ test("importing etcd's database can be cut short at any step", async () => {
 test("exporting the database for etcd can be cut short at any step", async () => {
   const { dataDir, snap, member } = await startMember();
   await member.close();
-  expect(await crashStopped(dataDir, member, () => exportForEtcd(snap))).toContain("created member/snap/db");
+  // The export also converts a received database.
+  copyFileSync(generationPath(snap, newestGeneration(snap)), join(snap, "00000000000000ff.snap.sqlite"));
+  const steps = await crashStopped(dataDir, member, () => exportForEtcd(snap));
+  expect(steps).toContain("created member/snap/db");
+  expect(steps).toContain("created member/snap/00000000000000ff.snap.db");
 });
 
 test.each(["quorate", "etcd"])(

@@ -1,10 +1,11 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend.ts";
+import { generationPath } from "#node/storage/generations.ts";
 import { openBackend } from "#node/storage/open-backend.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
 import { bboltOf, fill, writeBbolt } from "#test/node/storage/support/files.ts";
@@ -34,6 +35,20 @@ test("snapshot export writes the data directory's database as a bbolt file for e
   expect(readFileSync(db)).toEqual(expected);
   // A second export replaces the first.
   expect((await exported("--data-dir", dataDir)).code).toBe(0);
+});
+
+test("snapshot export also converts a database from the leader that is not installed yet", async () => {
+  const dataDir = await dataDirWith(fill(300, 40));
+  const folder = join(dataDir, "member/snap");
+  const leader = generationPath(join(await dataDirWith(fill(400, 0x50)), "member/snap"), 1);
+  copyFileSync(leader, join(folder, "0000000000000050.snap.sqlite"));
+  // The member's own database has already passed this snapshot.
+  copyFileSync(leader, join(folder, "0000000000000010.snap.sqlite"));
+  expect((await exported("--data-dir", dataDir)).code).toBe(0);
+  expect(readdirSync(folder).filter((name) => name.endsWith(".snap.db"))).toEqual([
+    "0000000000000050.snap.db",
+  ]);
+  expect(readFileSync(join(folder, "0000000000000050.snap.db"))).toEqual(await bboltOf(fill(400, 0x50)));
 });
 
 test("snapshot export does not overwrite a database that etcd has since advanced", async () => {
