@@ -32,11 +32,11 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
       const files = (orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
         .map((fd) => `/proc/${pid}/fd/${fd}`)
         .map((path) => ({ path, target: orUndefined(() => readlinkSync(path)) ?? "" }));
-      const [program = "", , command] = readProc(`${pid}/cmdline`).split("\0");
-      const isQuorateNode = command === "node";
+      const words = readProc(`${pid}/cmdline`).split("\0");
+      const isQuorateNode = runsQuorateNode(words);
       return {
         pid: Number(pid),
-        name: isQuorateNode ? "quorate node" : basename(program),
+        name: isQuorateNode ? "quorate node" : basename(words[0] ?? ""),
         isQuorateNode,
         listensOn: files.flatMap(({ target }) => sockets.get(target) ?? []),
         holdsData: files.some(
@@ -44,6 +44,12 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
         ),
       };
     });
+}
+
+/** Options of Node may precede the script. A command line with a secret in it is replaced by the process title. */
+function runsQuorateNode(words: readonly string[]): boolean {
+  const script = words.findIndex((word) => /^main\.[jt]s$/.test(basename(word)));
+  return script === -1 ? words[0] === "quorate node" : words[script + 1] === "node";
 }
 
 /** Source: proc_net(5). */

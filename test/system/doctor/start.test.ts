@@ -118,6 +118,27 @@ test("doctor recognizes a running member, even with http_proxy set", async (cont
   ).toContain("data_dir_in_use");
 });
 
+test.for<[title: string, flags: string[]]>([
+  ["its command line", []],
+  ["the title that hides its secrets", [`--initial-cluster-token=${"a".repeat(64)}`]],
+])("doctor recognizes a quorate node that waits for its token by %s", async ([, flags], context) => {
+  const [lab] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const member = {
+    name: "a",
+    dataDir: join(lab.dir, "a"),
+    peerUrl: await freeUrl(),
+    clientUrl: await freeUrl(),
+  };
+  const args = commandOf(member, `--discovery=${await service.newToken()}`, ...flags).slice(1);
+  const node = lab.start("node", QUORATE, ["node", ...args]);
+  await node.says(/waiting for more/);
+  expect(await codes(["quorate", "node", ...args])).toEqual(["token_incomplete"]);
+  expect(await examine([], commandOf({ ...member, dataDir: join(lab.dir, "other") }))).toContainEqual(
+    expect.objectContaining({ code: "port_in_use", what: containing(`quorate node (process ${node.pid})`) }),
+  );
+});
+
 test("doctor's advice needs no quorum after `member add` has cost the quorum", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const first = await startLoner(lab, etcd, "a");
