@@ -54,7 +54,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "new/etcd": { heading: "New tokens, with the registry in etcd", measure: measureNewOverEtcd, load: "wrk" },
   wake: { heading: "Registrations", measure: measureWake },
   "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
-  "scale-out": { heading: "The cost of further front ends", measure: measureScaleOut },
+  "scale-out": { heading: "The cost of more front ends", measure: measureScaleOut },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
@@ -77,13 +77,10 @@ const subject = (name: string): string => {
 
 const FLAGS = {
   "What to measure": {
-    only: list(
-      "Only these subjects: bootstrap (whole bootstraps a second, with simulated members), new (tokens), wake (registration and long poll), bootstrap/etcd, new/etcd and wake/etcd (only their part with --store etcd), new/all-cores (only its part without pinning), scale-out (the cost of further front ends, and the limit of their etcd), tokens and waiters (growth), dns, etcd-start (the time until three real etcd members are healthy), footprint (start and rest of nodes), node (v2 API), grpc (the transport alone), v3 (v3 API), v3/compaction and v3/keys (only its parts with a compaction and with many keys), watch (events beside large reads), kubernetes (its kind of load), overload (three nodes beside busy loops)",
-      {
-        placeholder: "SUBJECT",
-        each: subject,
-      },
-    ),
+    only: list("Only these subjects, from the list below; new also selects its parts, such as new/etcd", {
+      placeholder: "SUBJECT",
+      each: subject,
+    }),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
@@ -109,7 +106,9 @@ const FLAGS = {
 async function main(argv: readonly string[]): Promise<number> {
   const { values, given, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_BENCH_");
   if (help) {
-    process.stdout.write(`npm run bench -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_BENCH_")}\n`);
+    process.stdout.write(
+      `npm run bench -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_BENCH_")}\n\nSubjects:\n${describeSubjects()}\n`,
+    );
     return 0;
   }
   if (rest.length > 0)
@@ -187,6 +186,13 @@ async function main(argv: readonly string[]): Promise<number> {
     ].join("\n"),
   );
   return failed ? 1 : 0;
+}
+
+function describeSubjects(): string {
+  const width = Math.max(...Object.keys(SUBJECTS).map((name) => name.length));
+  return Object.entries(SUBJECTS)
+    .map(([name, { heading }]) => `  ${name.padEnd(width)}  ${heading}`)
+    .join("\n");
 }
 
 function wrkVersion(): string {

@@ -38,13 +38,13 @@ interface V2Node {
 }
 
 const READ_QUERY = "?quorum=false&recursive=false&sorted=false";
-/** A bootstrap that is still waiting this long after the end has missed an event. */
-const FINISH_MS_MAX = 30_000;
+/** A bootstrap that takes longer has missed an event. */
+const BOOTSTRAP_MS_MAX = 30_000;
 const PEER_URLS = Array.from({ length: MEMBERS }, (_, at) => `http://10.0.0.${10 + at}:2380`);
 const VALUES = PEER_URLS.map((url, at) => `infra${at}=${url}`);
 const FORMS = VALUES.map((value) => new URLSearchParams({ value }).toString());
 
-/** @throws EnvironmentError if a request fails, or if a member ends up with other members than the three that registered. */
+/** Repeats `bootstrap`, and fails as soon as one of them does. */
 export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad): Promise<BootstrapResult> {
   const frontEnds = urls.map((url) => new URL(url));
   const times: number[] = [];
@@ -58,14 +58,7 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
       times.push(performance.now() - bootstrapStartedAt);
     } while (performance.now() - startedAt < seconds * 1000);
   };
-  const stuck = Promise.withResolvers<never>();
-  const giveUp = (): void =>
-    stuck.reject(
-      new EnvironmentError("benchmark_failed", `${started - times.length} bootstraps never finished`),
-    );
-  const timer = setTimeout(giveUp, seconds * 1000 + FINISH_MS_MAX);
-  const finished = Promise.all(Array.from({ length: concurrency }, repeat));
-  await Promise.race([finished, stuck.promise]).finally(() => clearTimeout(timer));
+  await Promise.all(Array.from({ length: concurrency }, repeat));
   const elapsedMs = performance.now() - startedAt;
   const { user, system } = process.cpuUsage(cpuBefore);
   return {
@@ -77,8 +70,22 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
   };
 }
 
-/** Plays one bootstrap. @param turn Selects the front end that gets `/new`. */
+/**
+ * Plays one bootstrap.
+ * @param turn Selects the front end that gets `/new`.
+ * @throws EnvironmentError if a request fails or hangs, or if a member sees anything but the three that registered.
+ */
 export async function bootstrap(frontEnds: readonly URL[], turn: number): Promise<void> {
+  const stuck = Promise.withResolvers<never>();
+  const giveUp = (): void =>
+    stuck.reject(
+      new EnvironmentError("benchmark_failed", `a bootstrap did not finish in ${BOOTSTRAP_MS_MAX / 1000} s`),
+    );
+  const timer = setTimeout(giveUp, BOOTSTRAP_MS_MAX);
+  await Promise.race([sendRequests(frontEnds, turn), stuck.promise]).finally(() => clearTimeout(timer));
+}
+
+async function sendRequests(frontEnds: readonly URL[], turn: number): Promise<void> {
   const connectTo = (at: number): Http1Connection =>
     new Http1Connection(must(frontEnds[(turn + at) % frontEnds.length], () => "there are no front ends"));
   const creator = connectTo(0);
@@ -112,7 +119,8 @@ class Member {
     await this.readCluster();
     const key = `${this.#path}/${memberId(PEER_URLS[at] ?? "", this.#discoveryUrl)}`;
     const { body } = await this.#connection.put(`${key}?prevExist=false`, FORMS[at] ?? "");
-    await this.#poll(`${key}?recursive=false`, parseNode(body).createdIndex);
+    const { value } = await this.#poll(`${key}?recursive=false`, parseNode(body).createdIndex);
+    this.#check("its own registration as", value, VALUES[at] ?? "");
   }
 
   async readCluster(): Promise<void> {

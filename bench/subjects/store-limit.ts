@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { FORMAT, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
-import { assert, must } from "#lib/assert.ts";
+import { assert } from "#lib/assert.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Keyspace, Operation } from "#wire/etcd/keyspace.ts";
@@ -18,7 +18,7 @@ import { leaderOf, type NodeKind, startCluster } from "../servers/nodes.ts";
 import { MEMBERS } from "../zone.ts";
 
 const TIMEOUT_MS = 30_000;
-/** The members of load/bootstraps.ts send 18 requests that read their token. */
+/** The three members of load/bootstraps.ts send 18 requests that read their token. */
 const READS_PER_MEMBER = 6;
 /** `/new` writes once, and each member twice. */
 const WRITES_PER_BOOTSTRAP = 1 + 2 * MEMBERS;
@@ -176,7 +176,8 @@ async function bootstrapBatch(
     });
     const success: Operation[] = [...swaps, { type: "put", key: layout.updated, value: "" }];
     const { revision, nested } = await keyspace.txn({ compare: [], success }, TIMEOUT_MS);
-    assert(must(nested[0], () => "the transaction is empty").succeeded, () => "a swap has failed");
+    const swapped = nested.filter(({ succeeded }) => succeeded).length;
+    assert(swapped === batch, () => `only ${swapped} of ${batch} swaps have succeeded`);
     modRevision = revision;
     if (at === 0) continue;
     for (let read = 0; read < READS_PER_MEMBER / 2; read++)

@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { bootstraps } from "#bench/load/bootstraps.ts";
+import { expect, test, vi } from "vitest";
+import { bootstrap, bootstraps } from "#bench/load/bootstraps.ts";
 import type { NodeBindings } from "#discovery/http/context.ts";
 import { openHarness } from "#test/discovery/http/harness.ts";
 import { openServer } from "#test/discovery/http/socket.ts";
@@ -29,15 +29,25 @@ test("a simulated bootstrap sends 22 requests over four connections, and its fir
   expect(sockets.size).toBe(4);
 });
 
-test("the load generator fails if a member is told of a member that never registered", async () => {
+test.each([
+  ["another member", "recursive=true", /saw the members .*stranger/],
+  ["its own registration", "recursive=false&wait", /saw its own registration as stranger/],
+])("the load generator fails if a member gets a wrong event for %s", async (_title, query, problem) => {
   const { app } = await openHarness();
   const fetch: typeof app.fetch = async (request, env) => {
     const response = await app.fetch(request, env);
-    if (!request.url.includes("recursive=true")) return response;
+    if (!request.url.includes(query)) return response;
     return new Response((await response.text()).replace("infra2", "stranger"));
   };
   const { url } = await openServer({}, { app: { fetch } });
-  await expect(bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).rejects.toThrow(
-    /saw the members .*stranger/,
-  );
+  await expect(bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).rejects.toThrow(problem);
+});
+
+test("a bootstrap fails if the service never responds", async () => {
+  const { url } = await openServer({}, { app: { fetch: () => new Promise<Response>(() => undefined) } });
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const hanging = bootstrap([new URL(url)], 0);
+  vi.runOnlyPendingTimers();
+  vi.useRealTimers();
+  await expect(hanging).rejects.toThrow(/did not finish/);
 });
