@@ -3,7 +3,7 @@
  * Source: etcd `server/mvcc/backend/backend.go` (Hash), `server/mvcc/{hash,kvstore,key_index}.go` (HashKV).
  */
 
-import { crc32c } from "@node-rs/crc32";
+import { Crc } from "#lib/bytes/crc.ts";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Reader } from "#wire/proto/wire.ts";
@@ -53,39 +53,46 @@ export function hashKvOf(
   compactRevision: number,
   isCompaction = false,
 ): number {
-  const isKept = keptOf(contents, revision, compactRevision, isCompaction);
-  const crc = new Crc();
-  crc.add(utf8Encode(KEY_BUCKET));
-  for (const stored of contents.revisions(0, "borrowed")) {
-    const { main, sub, isTombstone, value } = stored;
+  const isCompacted = compactRevision >= 1;
+  // The newer revisions decide which older ones count, so they are read first, although they come last in the hash.
+  const newer = new Crc();
+  const changed = new Map<string, boolean>();
+  for (const stored of contents.revisions(compactRevision + 1, "borrowed")) {
+    const { main, isTombstone, value } = stored;
     if (main > revision) break;
-    if (main <= compactRevision && !isKept(stored)) continue;
-    crc.add(encodeRevisionKey(main, sub, isTombstone));
-    crc.add(value);
+    addRevision(newer, stored);
+    // A compaction keeps a tombstone at exactly its revision, so etcd counts that key as left.
+    if (isCompacted) changed.set(keyOf(value), !isTombstone || (isCompaction && main === revision));
   }
-  return crc.value();
+  const older = new Crc();
+  older.add(utf8Encode(KEY_BUCKET));
+  if (isCompacted) {
+    const isKept = keptOf(contents, compactRevision, changed);
+    for (const stored of contents.revisions(0, "borrowed")) {
+      if (stored.main > Math.min(revision, compactRevision)) break;
+      if (isKept(stored)) addRevision(older, stored);
+    }
+  }
+  return older.combine(newer);
+}
+
+function addRevision(crc: Crc, { main, sub, isTombstone, value }: StoredRevision): void {
+  crc.add(encodeRevisionKey(main, sub, isTombstone));
+  crc.add(value);
 }
 
 /**
  * Returns a filter for the revisions up to `compactRevision`, to be called with each in order. It passes a revision
- * that is its key's newest at `revision` and not a tombstone. Other members may already have removed the others.
+ * that is its key's newest and not a tombstone. Other members may already have removed the others.
  *
- * If no key is left at `revision`, etcd hashes everything that the compaction kept. For a compaction's hash, a key
- * deleted exactly at `revision` is still left, because its tombstone is kept.
+ * If no key is left at the hashed revision, etcd hashes everything that the compaction kept.
+ * @param changed The keys that have changed between the compaction and the hashed revision, and whether each is left.
  */
 function keptOf(
   contents: Revisions,
-  revision: number,
   compactRevision: number,
-  isCompaction: boolean,
+  changed: Map<string, boolean>,
 ): (stored: StoredRevision) => boolean {
-  if (compactRevision < 1) return () => false;
-  /** The keys that have changed since the compaction, and whether each is left. */
-  const changed = new Map<string, boolean>();
-  for (const { main, isTombstone, value } of contents.revisions(compactRevision + 1, "borrowed")) {
-    if (main > revision) break;
-    changed.set(keyOf(value), !isTombstone || (isCompaction && main === revision));
-  }
   const isAnyLeft = [...changed.values()].includes(true);
   // A finished compaction leaves one revision of each key. This usual case needs no further scan, and no list of all keys.
   const finished = contents.entries("meta").find(([name]) => name === FINISHED_COMPACTION)?.[1];
@@ -124,33 +131,4 @@ function keyOf(value: StoredRevision["value"]): string {
     reader.skip();
   }
   return "";
-}
-
-/** Buffers short inputs, because a call to crc32c costs more than hashing a few bytes. */
-class Crc {
-  static readonly #bytes = 64 * 1024;
-  readonly #buffer = new Uint8Array(Crc.#bytes);
-  #length = 0;
-  #crc = 0;
-
-  add(bytes: Uint8Array): void {
-    if (this.#length + bytes.length > Crc.#bytes) this.#flush();
-    if (bytes.length >= Crc.#bytes) {
-      this.#crc = crc32c(bytes, this.#crc);
-      return;
-    }
-    this.#buffer.set(bytes, this.#length);
-    this.#length += bytes.length;
-  }
-
-  value(): number {
-    this.#flush();
-    return this.#crc;
-  }
-
-  #flush(): void {
-    if (this.#length === 0) return;
-    this.#crc = crc32c(this.#buffer.subarray(0, this.#length), this.#crc);
-    this.#length = 0;
-  }
 }
