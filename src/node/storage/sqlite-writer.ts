@@ -26,7 +26,7 @@ export class FileWriter implements BatchTarget {
   #group: Column[] = [];
   readonly #deleteSubs: Database.Statement<[main: number, first: number, last: number]>;
   readonly #deleteMains: Database.Statement<[first: number, last: number, sub: number]>;
-  /** The revisions that wait to be deleted with one statement. It is undefined unless `#group` is empty. */
+  /** The revisions that wait to be deleted with one statement. Puts and deletions never wait at the same time. */
   #run: Run | undefined;
   readonly #put: Database.Statement<[string, Uint8Array, Uint8Array]>;
   readonly #delete: Database.Statement<[string, Uint8Array]>;

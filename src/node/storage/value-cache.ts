@@ -34,7 +34,7 @@ export class ValueCache<K> {
     return old;
   }
 
-  /** Call after `get` has missed. A key's value must never change. */
+  /** Records a read. The value is kept if the key was read recently. A key's value must never change. */
   set(key: K, value: Uint8Array): void {
     const bytes = value.length + ENTRY_BYTES;
     if (bytes > this.#halfBytes) return;

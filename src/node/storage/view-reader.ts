@@ -6,6 +6,7 @@ import { dirname } from "node:path";
 import type Database from "better-sqlite3";
 import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { Pacer } from "#lib/limits/pacer.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";
 import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";
@@ -49,10 +50,7 @@ const COPY_PAGES = 4096;
 /** A snapshot must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
-/**
- * After this time, a compaction's hash rests as long as it works. It reads the whole database, and would otherwise take half
- * of a shared core from the requests. A lower thread priority is not possible under our systemd units.
- */
+/** A compaction's hash is paced after this time, because it would otherwise take half of a shared core from the requests. */
 const FULL_SPEED_MS = 500;
 
 const CLOSED = new EnvironmentError(
@@ -66,8 +64,8 @@ export class ViewReader {
   /** The open view, or the reason why there is none. */
   #state: FileView | SqliteFailure;
   #running = 0;
-  /** A scan rests for as long as it has worked since this time. */
-  #workingSince = Number.POSITIVE_INFINITY;
+  /** Called between the slices of a paced scan. */
+  #rest: (() => void) | undefined;
   /** Restarted after each response. */
   readonly #idle = setTimeout(() => this.#running === 0 && this.#close(), IDLE_MS).unref();
   /** Starts with the first transfer of the SQLite file. */
@@ -98,7 +96,7 @@ export class ViewReader {
     try {
       // The scan of a closed view is aborted, to save disk bandwidth.
       const view = new FileView(path, () => {
-        this.#rest();
+        this.#rest?.();
         if (Atomics.load(barrier, BARRIER_STATE) === BARRIER.ended) throw CLOSED;
       });
       if (Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.begun) === BARRIER.ready)
@@ -118,7 +116,7 @@ export class ViewReader {
       this.#diskCheck ??= setInterval(() => this.#checkDisk(view), DISK_CHECK_MS).unref();
     this.#running += 1;
     const isPaced = request.type === "hashKv" && request.isCompaction;
-    this.#workingSince = isPaced ? performance.now() + FULL_SPEED_MS : Number.POSITIVE_INFINITY;
+    this.#rest = isPaced ? startPacing(this.#barrier) : undefined;
     try {
       return { call, value: await view.execute(request) };
     } catch (error) {
@@ -140,14 +138,6 @@ export class ViewReader {
     }
   }
 
-  /** Closing the view ends the rest. */
-  #rest(): void {
-    const workedMs = performance.now() - this.#workingSince;
-    if (workedMs <= 0) return;
-    Atomics.wait(this.#barrier, BARRIER_STATE, BARRIER.begun, workedMs);
-    this.#workingSince = performance.now();
-  }
-
   /** Ends the read transaction, so that SQLite can truncate its log. */
   #close(reason = toFailure("", CLOSED)): void {
     clearTimeout(this.#idle);
@@ -155,6 +145,25 @@ export class ViewReader {
     if (this.#state instanceof FileView) this.#state.close();
     this.#state = reason;
   }
+}
+
+/** Returns a function that blocks this thread for its next rest. Closing the view ends the rest. */
+function startPacing(barrier: Int32Array): () => void {
+  const pacer = new Pacer();
+  let before = readClocks();
+  const pacedFromMs = before.wallMs + FULL_SPEED_MS;
+  return () => {
+    const { wallMs, cpuMs } = readClocks();
+    const restMs = wallMs < pacedFromMs ? 0 : pacer.recordStep(wallMs - before.wallMs, cpuMs - before.cpuMs);
+    if (restMs > 0) Atomics.wait(barrier, BARRIER_STATE, BARRIER.begun, restMs);
+    // The wait for a core after the rest belongs to the next step.
+    before = { wallMs: wallMs + restMs, cpuMs };
+  };
+}
+
+function readClocks(): { readonly wallMs: number; readonly cpuMs: number } {
+  const { user, system } = process.threadCpuUsage();
+  return { wallMs: performance.now(), cpuMs: (user + system) / 1000 };
 }
 
 class FileView {

@@ -78,8 +78,7 @@ export class BackendMaintenance implements DatabasePort {
 
   /** Call when `revision` is compacted but not yet removed. `before` is the previous compact revision. */
   compacted(revision: number, before: number): void {
-    void this.hashes.compacted(revision, before);
-    this.#compaction.begin();
+    this.#compaction.begin(this.hashes.compacted(revision, before));
   }
 
   /** Also waits for the compaction's hash, which etcd computes while it removes the revisions. */

@@ -5,6 +5,12 @@
 import type { Logger } from "#lib/log/logger.ts";
 import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 
+/**
+ * A compaction with more batches waits for its hash before it continues. Together they would leave little of a shared core
+ * to the requests, and SQLite's log would keep every deletion until the hash has ended.
+ */
+const BATCHES_BESIDE_HASH = 20;
+
 export interface CompactionMetrics {
   /** Records how long a batch other than the last one blocked the event loop. */
   compactionPaused(phase: "database" | "index", ms: number): void;
@@ -27,8 +33,12 @@ export interface CompactionOptions {
 export class CompactionRunner {
   readonly #options: CompactionOptions;
   readonly #log: Logger;
+  /** The timer of the current or next batch. It is undefined while the runner is idle. */
   #timer: NodeJS.Timeout | undefined = undefined;
   #startedAt = 0;
+  /** The number of batches since the runner was last idle. */
+  #batches = 0;
+  #hashed: Promise<void> | undefined = undefined;
   #waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
 
   constructor(options: CompactionOptions) {
@@ -36,10 +46,16 @@ export class CompactionRunner {
     this.#log = options.logger.named("node/member/maintenance/compaction");
   }
 
-  /** Starts removing revisions. Call at start-up and after each compaction request. */
-  begin(): void {
+  /**
+   * Starts removing revisions. Call at start-up and after each compaction request.
+   * @param hashed Resolves when the compaction's hash has ended. A busy runner ignores it, so that a series of
+   *   compactions cannot postpone the removal forever.
+   */
+  begin(hashed?: Promise<void>): void {
     if (this.#timer !== undefined) return;
     this.#startedAt = performance.now();
+    this.#batches = 0;
+    this.#hashed = hashed;
     this.#timer = setTimeout(() => this.#runBatch(), 0);
   }
 
@@ -60,7 +76,7 @@ export class CompactionRunner {
   }
 
   #runBatch(): void {
-    const { slice, keySpace, sleepMs, metrics, failed } = this.#options;
+    const { slice, keySpace, metrics, failed } = this.#options;
     const { finishedCompactRevision: before, compactedCount } = keySpace();
     const startedAt = performance.now();
     let isMore: boolean;
@@ -77,8 +93,21 @@ export class CompactionRunner {
       metrics.compactionPaused(phase, performance.now() - startedAt);
     }
     this.#settle();
-    if (isMore) this.#timer = setTimeout(() => this.#runBatch(), sleepMs);
-    else this.stop();
+    this.#batches += 1;
+    if (!isMore) this.stop();
+    else if (this.#batches === BATCHES_BESIDE_HASH) void this.#scheduleAfterHash();
+    else this.#schedule();
+  }
+
+  #schedule(): void {
+    this.#timer = setTimeout(() => this.#runBatch(), this.#options.sleepMs);
+  }
+
+  async #scheduleAfterHash(): Promise<void> {
+    const timer = this.#timer;
+    await this.#hashed;
+    // The runner may have been stopped in the meantime.
+    if (this.#timer === timer) this.#schedule();
   }
 
   #finished(): void {
