@@ -24,6 +24,9 @@ import {
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
 const SAMPLE_MS = 50;
 const HEARTBEAT_MS = 200;
+/** A node that needs less of a core than this for a second has finished its background work. */
+const IDLE_SHARE_MAX = 0.1;
+const IDLE_WAIT_SECONDS_MAX = 120;
 const CATCH_UP_MS_MAX = 600_000;
 
 /** The title, unit and aim of each figure. */
@@ -79,6 +82,7 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
   const [, fill] = await step("stored the data", () => runLoad(run, "fillObjects", load));
   const [latencies, seconds, cpu] = await step("served the load", () => runLoad(run, "kubernetes", load));
   progress(`  ${kind.name}: median, p99 and worst ms: ${JSON.stringify(latencies, roundNumbers)}`);
+  await step("finished its last compaction", () => awaitIdle(node));
   const [newcomer, catchUp, catchUpCpu] = await step("a new member caught up", () =>
     addMember(run, kind, node),
   );
@@ -98,6 +102,19 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
     catchUpCpu: { value: catchUpCpu },
     newcomer: { value: newcomer.anonymous },
   };
+}
+
+/** Without this wait, the catch-up would include whatever each program has left of the last compaction. */
+async function awaitIdle({ pid }: Node): Promise<void> {
+  for (let second = 0; second < IDLE_WAIT_SECONDS_MAX; second++) {
+    const before = cpuSeconds([pid]);
+    await delay(1000);
+    if (cpuSeconds([pid]) - before < IDLE_SHARE_MAX) return;
+  }
+  throw new EnvironmentError(
+    "benchmark_failed",
+    `a node is still busy ${IDLE_WAIT_SECONDS_MAX} s after the load`,
+  );
 }
 
 const roundNumbers = (_: string, value: unknown): unknown =>
