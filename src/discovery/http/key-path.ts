@@ -63,7 +63,9 @@ function mintedNames(path: string): readonly KeyName[] {
   const token = key.slice(1);
   const kind = isMintedToken(token) ? "minted" : "signed";
   if (kind === "signed" && !isSignedToken(token)) return [];
-  return [{ token: token as Token, kind, key, node: nodeOf(end === -1 ? undefined : path.slice(end + 1)) }];
+  return [
+    { token: token as Token, kind, key, node: parseNodeName(end === -1 ? undefined : path.slice(end + 1)) },
+  ];
 }
 
 function customNames(path: string): readonly KeyName[] {
@@ -75,7 +77,7 @@ function customNames(path: string): readonly KeyName[] {
     // A minted token must have only one URL, because member IDs hash that URL.
     if (count < 1 || token.length > CUSTOM_TOKEN_LENGTH_MAX || isMintedToken(token)) return [];
     const rest = count < segments.length ? segments.slice(count).join("/") : undefined;
-    return [{ token: token as Token, kind: "custom", key: `/${token}`, node: nodeOf(rest) }];
+    return [{ token: token as Token, kind: "custom", key: `/${token}`, node: parseNodeName(rest) }];
   };
   const config = segments.indexOf("_config");
   if (config !== -1) return name(config);
@@ -96,7 +98,7 @@ export function customNameProblem(path: string): string | undefined {
 }
 
 /** @param rest The path below the token, without its leading slash. */
-function nodeOf(rest: string | undefined): NodeName {
+function parseNodeName(rest: string | undefined): NodeName {
   if (rest === undefined) return { type: "directory" };
   if (rest === "_config") return { type: "config" };
   if (rest === "_config/size") return { type: "size" };

@@ -75,7 +75,7 @@ export type RevisionKey = number | string;
 const SUBS_IN_NUMBER = 2 ** 20;
 const MAINS_IN_NUMBER = 2 ** 32;
 
-export function keyOf(main: number, sub: number): RevisionKey {
+export function toMapKey(main: number, sub: number): RevisionKey {
   if (sub === 0) return main;
   return sub < SUBS_IN_NUMBER && main < MAINS_IN_NUMBER ? main + sub / SUBS_IN_NUMBER : `${main}/${sub}`;
 }

@@ -13,7 +13,7 @@ import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
 import { RevisionCache } from "./revision-cache.ts";
-import { keyOf, type RevisionKey, uint64Bytes } from "./revision-key.ts";
+import { type RevisionKey, toMapKey, uint64Bytes } from "./revision-key.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
@@ -166,7 +166,7 @@ export class SqliteBackend implements Backend {
   getRevision(main: number, sub: number): Uint8Array | undefined {
     const recent = this.#recent.get(main, sub);
     if (recent !== undefined) return recent;
-    const key = keyOf(main, sub);
+    const key = toMapKey(main, sub);
     const cached = this.#values.get(key);
     if (cached !== undefined) return cached;
     const value = this.#isDeleted(main, sub) ? undefined : this.#file.getRevision(main, sub);
@@ -176,7 +176,7 @@ export class SqliteBackend implements Backend {
 
   deleteRevisions(revisions: Iterable<RevisionId>): void {
     for (const { main, sub } of revisions) {
-      const key = keyOf(main, sub);
+      const key = toMapKey(main, sub);
       this.#batch.deleted.add(key);
       this.#recent.delete(main, sub);
       this.#values.delete(key);
@@ -350,7 +350,7 @@ export class SqliteBackend implements Backend {
   /** Whether a pending transaction deletes the revision, which the file may still contain. */
   #isDeleted(main: number, sub: number): boolean {
     // The size check avoids building a key for each revision during the scan at start-up.
-    const isIn = ({ deleted }: Batch): boolean => deleted.size > 0 && deleted.has(keyOf(main, sub));
+    const isIn = ({ deleted }: Batch): boolean => deleted.size > 0 && deleted.has(toMapKey(main, sub));
     return isIn(this.#batch) || this.#batches.some(isIn);
   }
 
