@@ -38,7 +38,8 @@ export function chartOf(heading: string, conditions: string, comparisons: readon
   const bars = comparisons.flatMap(barsOf);
   const height = HEAD_HEIGHT + bars.length * ROW_HEIGHT + MARGIN / 2;
   const ticks = AXIS.ticks.map((ratio) => {
-    const [x, label] = [xOf(ratio), ratio < 1 ? `1/${1 / ratio}` : `${ratio}x`];
+    const x = xOf(ratio);
+    const label = ratio < 1 ? `1/${1 / ratio}` : `${ratio}x`;
     return html`<line class="${ratio === 1 ? "even" : ""}" x1="${x}" x2="${x}" y1="${HEAD_HEIGHT - 4}" y2="${height - 8}"/>
 <text class="note" x="${x}" y="${HEAD_HEIGHT - 10}" text-anchor="middle">${label}</text>
 `;
@@ -67,7 +68,9 @@ function barsOf({ title, unit, better, lines: [ours, ...others] }: Comparison): 
 }
 
 function drawBar({ title, figures, ratio }: Bar, row: number) {
-  const [y, end, isAhead] = [HEAD_HEIGHT + row * ROW_HEIGHT, xOf(ratio), ratio >= 1];
+  const y = HEAD_HEIGHT + row * ROW_HEIGHT;
+  const end = xOf(ratio);
+  const isAhead = ratio >= 1;
   const label = Number.isFinite(ratio) ? `${ratio.toFixed(ratio < 10 ? 2 : 0)}x` : "";
   const labelX = isAhead ? end + 6 : AXIS.center + 6;
   return html`<text x="${MARGIN}" y="${y + 14}">${title}</text>

@@ -19,7 +19,8 @@ export async function timeRegistrations(
   create: () => Promise<string>,
   waitAt?: string,
 ): Promise<Times> {
-  const [writer, waiter] = [new KeepAliveClient(), new KeepAliveClient()];
+  const writer = new KeepAliveClient();
+  const waiter = new KeepAliveClient();
   const times: Times[] = [];
   for (let cluster = 0; cluster < clusters; cluster++)
     times.push(...(await oneCluster(create, writer, waiter, waitAt)));

@@ -35,7 +35,8 @@ export async function wrk(processes: Processes, load: HttpLoad, pids: readonly n
   if (trouble !== undefined || !(rate > 0)) {
     throw new EnvironmentError("benchmark_failed", `${load.url}: ${trouble ?? `wrk printed\n${output}`}`);
   }
-  const [p50Ms, p99Ms] = [percentileMs(output, 50), percentileMs(output, 99)];
+  const p50Ms = percentileMs(output, 50);
+  const p99Ms = percentileMs(output, 99);
   return { value: rate, cpuMicros: (used / requests) * 1e6, p50Ms, p99Ms };
 }
 

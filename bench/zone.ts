@@ -33,7 +33,7 @@ export function memberId(peerUrl: string, discoveryUrl: string): string {
   return digest.readBigUInt64BE().toString(16);
 }
 
-/** Registers one member as etcd does. @throws EnvironmentError when it is refused. */
+/** Registers one member as etcd does. @throws EnvironmentError when it is rejected. */
 export async function register(discoveryUrl: string, name: string, address: string): Promise<void> {
   const peerUrl = `http://${address}:${PEER_PORT}`;
   const response = await fetch(`${discoveryUrl}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`, {

@@ -34,7 +34,8 @@ if (quorateNode.type === "missing") throw new Error(quorateNode.reason);
 // Disabling subpixel antialiasing halves the size of an image.
 const args = ["--no-sandbox", "--disable-gpu", "--disable-lcd-text"];
 const browser = await chromium.launch({ executablePath: chromiumFound.value, args });
-const [page, sheet] = [await browser.newPage(), await browser.newPage()];
+const page = await browser.newPage();
+const sheet = await browser.newPage();
 
 async function take(name: string): Promise<void> {
   await page.getByText("Live updates are off").waitFor({ state: "detached" });

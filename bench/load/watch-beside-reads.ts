@@ -12,7 +12,8 @@ export type ReadLoad = Pick<Load, "url" | "clients" | "seconds">;
 
 const PUTS_PER_SECOND = 20;
 const KEY = Buffer.from("watched");
-const [FROM, TO] = ["bench/", "bench0"];
+const FROM = "bench/";
+const TO = "bench0";
 
 /**
  * gRPC readers share the watcher's connection, as in etcd's test.

@@ -28,7 +28,8 @@ async function start(
   name: string,
   bootstrap: (peerUrl: string) => readonly string[],
 ): Promise<Etcd> {
-  const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
   const flags: Readonly<Record<string, string>> = {
     "--name": name,
     "--data-dir": folderFor(run, name),

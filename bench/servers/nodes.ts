@@ -91,7 +91,8 @@ export async function startByToken(
   name: string,
   discoveryUrl: string,
 ): Promise<Node> {
-  const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
   return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
 }
 
@@ -103,7 +104,8 @@ export async function addLearner(
   member: Node,
   flags: readonly string[],
 ): Promise<Node> {
-  const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const peerUrl = `http://127.0.0.1:${await freePort()}`;
   const added = await post(member.url, "/v3/cluster/member/add", { peerURLs: [peerUrl], isLearner: true });
   const { members } = added as { members: { name?: string; peerURLs: string[] }[] };
   const list = members.map((each) => `${each.name ?? name}=${each.peerURLs[0]}`).join(",");

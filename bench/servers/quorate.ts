@@ -19,7 +19,8 @@ const ZONE = "discovery.internal";
  * @param store The etcd that holds the registry. The default is SQLite.
  */
 export async function startQuorate(run: Run, name: string, store?: Etcd): Promise<Quorate> {
-  const [httpPort, dnsPort] = [await freePort(), await freePort()];
+  const httpPort = await freePort();
+  const dnsPort = await freePort();
   const url = `http://127.0.0.1:${httpPort}`;
   const flags: Readonly<Record<string, string>> = {
     "--listen-http": url,

@@ -123,7 +123,8 @@ async function compareThroughput(
 
 /** Starts counting CPU time. The returned function divides it by the requests since then. */
 function startMeter({ pids, etcdPid }: Contender): (requests: number) => Omit<Throughput, "value" | "p99Ms"> {
-  const [front, etcd] = [cpuSeconds(pids), cpuSeconds([etcdPid])];
+  const front = cpuSeconds(pids);
+  const etcd = cpuSeconds([etcdPid]);
   return (requests) => ({
     frontMicros: ((cpuSeconds(pids) - front) / requests) * 1e6,
     etcdMicros: ((cpuSeconds([etcdPid]) - etcd) / requests) * 1e6,
@@ -148,7 +149,8 @@ async function fillClusters({ seconds }: Run, contender: Contender): Promise<Thr
   const clusters = seconds * CONCURRENT_CLUSTERS_PER_SECOND;
   const tokens = await inParallel(clusters, (client, at) => client.newToken(inTurn(contender.urls, at)));
   const readMeter = startMeter(contender);
-  const [start, times] = [performance.now(), [] as number[]];
+  const start = performance.now();
+  const times = [] as number[];
   await inParallel(clusters, async (client, at) => {
     for (let member = 0; member < MEMBERS; member++) {
       const sentAt = performance.now();

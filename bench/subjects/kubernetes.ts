@@ -72,9 +72,11 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
     what: string,
     work: () => Promise<T>,
   ): Promise<readonly [T, seconds: number, cpu: number]> => {
-    const [start, cpuBefore] = [performance.now(), cpuSeconds([node.pid])];
+    const start = performance.now();
+    const cpuBefore = cpuSeconds([node.pid]);
     const result = await work();
-    const [seconds, cpu] = [(performance.now() - start) / 1000, cpuSeconds([node.pid]) - cpuBefore];
+    const seconds = (performance.now() - start) / 1000;
+    const cpu = cpuSeconds([node.pid]) - cpuBefore;
     const costs = `${cpu.toFixed(1)} s of CPU time; peak so far ${peak.anonymous.toFixed(0)} MiB`;
     progress(`  ${kind.name}: ${what} in ${seconds.toFixed(1)} s, with ${costs}`);
     return [result, seconds, cpu];

@@ -42,7 +42,8 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
     });
     const memory = Math.max(...holder.pids.map((pid) => residentMebibytes(pid)));
     const { woken } = await timeRegistrations(SAMPLES, viaNew(writer.url), holder.url);
-    const [start, cpuBefore] = [performance.now(), cpuSeconds(holder.pids)];
+    const start = performance.now();
+    const cpuBefore = cpuSeconds(holder.pids);
     await inParallel(tokens.length, (client, at) => {
       const token = must(tokens[at], () => `there is no token ${at}`);
       return Promise.all([client.register(token.url, 0, writer.url), token.woken()]);
@@ -79,8 +80,10 @@ async function openWatches(discoveryUrl: string): Promise<Woken> {
   });
   const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
   const connection = await GrpcConnection.open(origin);
-  const [created, woken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  let [watches, events] = [0, 0];
+  const created = Promise.withResolvers<void>();
+  const woken = Promise.withResolvers<void>();
+  let watches = 0;
+  let events = 0;
   const onEnd = (_: unknown, text: string): void =>
     woken.reject(new EnvironmentError("benchmark_failed", `a watch ended: ${text}`));
   const onMessage = (message: Uint8Array): void => {

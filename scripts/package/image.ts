@@ -54,7 +54,8 @@ export function writeImage(tree: Tree, stage: string, file: string, level: numbe
 /** Root owns every file, except for the working directory. */
 function layerOf(tree: Tree, stage: string): Buffer {
   const { User, WorkingDir } = imageConfig();
-  const [folder, file] = [join(stage, "files"), join(stage, "layer.tar")];
+  const folder = join(stage, "files");
+  const file = join(stage, "layer.tar");
   assembleImageRoot(tree, folder);
   appendToTar(file, folder, ".");
   mkdirSync(join(folder, WorkingDir), { mode: 0o700 });

@@ -83,7 +83,7 @@ export interface TokenFilters {
   /** The `domain` that the token was created with. */
   readonly domain?: string | undefined;
   readonly state?: "waiting" | "complete" | undefined;
-  /** Only tokens with a refused member that has not registered since. */
+  /** Only tokens with a rejected member that has not registered since. */
   readonly refused?: boolean | undefined;
   /** The token's least age, in milliseconds. */
   readonly olderThanMs?: number | undefined;

@@ -4,7 +4,7 @@
  */
 export type ErrorCode = RefusalCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
 
-/** The reasons for which the discovery service's rules refuse a request. Each protocol maps them to its statuses. */
+/** The reasons for which the discovery service's rules reject a request. Each protocol maps them to its statuses. */
 export type RefusalCode =
   // creating a token
   /** The client has reached `--rate-limit`, which also applies to signed messages. */

@@ -41,7 +41,8 @@ export class ExpiryClock {
   }
 
   read(): ClockReading {
-    const [system, monotonic] = [this.#options.systemNow(), this.#options.monotonicNow()];
+    const system = this.#options.systemNow();
+    const monotonic = this.#options.monotonicNow();
     const offset = system - monotonic;
     if (
       Math.abs(offset - this.#offset) <= this.#options.toleranceMs ||

@@ -7,7 +7,10 @@ export function suggestion(prefix: string, name: string, known: Iterable<string>
   let bestDistance = Math.min(3, Math.max(2, name.length));
   for (const candidate of known) {
     const distance = editDistance(name, candidate);
-    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
+    if (distance < bestDistance) {
+      best = candidate;
+      bestDistance = distance;
+    }
   }
   return best === "" ? undefined : `did you mean ${prefix}${best}?`;
 }

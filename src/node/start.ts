@@ -373,7 +373,8 @@ class MemberLifecycle {
     const listeners = this.#clientListeners.splice(0);
     const closed = Promise.all(listeners.map((listener) => listener.close(CLIENTS_DEADLINE_MS)));
     this.#calls.close();
-    const [grpc, v3Api] = [this.#grpc, this.#v3Api];
+    const grpc = this.#grpc;
+    const v3Api = this.#v3Api;
     this.#grpc = undefined;
     this.#v3Api = undefined;
     const drained = grpc?.close(CLIENTS_DEADLINE_MS);

@@ -41,7 +41,7 @@ export type ConfChangeType = "addNode" | "removeNode" | "updateNode" | "addLearn
  */
 export type ConfChangeTransition = "auto" | "jointImplicit" | "jointExplicit";
 
-/** One step of a change. A `nodeId` of 0 is skipped: etcd writes it to refuse a change that is already in the log. */
+/** One step of a change. A `nodeId` of 0 is skipped: etcd writes it to reject a change that is already in the log. */
 export interface ConfChangeSingle {
   readonly type: ConfChangeType;
   readonly nodeId: bigint;

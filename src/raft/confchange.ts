@@ -1,5 +1,5 @@
 /**
- * Computes the configuration after a change (thesis §4.1-4.3). Nothing is mutated, so a refused change has no effect.
+ * Computes the configuration after a change (thesis §4.1-4.3). Nothing is mutated, so a rejected change has no effect.
  * `Tracker.adopt` activates the result. Pure.
  */
 import { assert, unreachable } from "#lib/assert.ts";

@@ -55,7 +55,7 @@ export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 
 /**
  * A log entry. It is immutable, so references can be shared. `data` is empty in a leader's first entry of a term, and
- * in a refused configuration change.
+ * in a rejected configuration change.
  */
 export interface Entry {
   readonly type: EntryType;

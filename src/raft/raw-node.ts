@@ -74,7 +74,7 @@ export class RawNode {
   }
 
   /**
-   * To be called when a committed configuration change is applied, unless the state machine refuses it.
+   * To be called when a committed configuration change is applied, unless the state machine rejects it.
    * @throws RefusedError where the change does not suit the configuration.
    */
   applyConfChange(change: ConfChange): ConfState {

@@ -12,7 +12,8 @@ import { damageJoinUrl, revealsSecret } from "../support/damage-join-url.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const key = new TokenKey();
-const [url, secret] = [`http://127.0.0.1:1/${key.token}`, key.reveal()];
+const url = `http://127.0.0.1:1/${key.token}`;
+const secret = key.reveal();
 const joinUrl = formatJoinUrl("http://127.0.0.1:1", key);
 
 afterEach(() => {
@@ -90,7 +91,7 @@ test.for([
   [["--discovery", "http://127.0.0.1:1/open", "--join-only"], /--join-only needs a join URL/],
   [["--discovery", "http://127.0.0.1:1/open", "--rejoin"], /--rejoin needs a join URL/],
   [["--replace-after", joinUrl], /must not be set to a join URL/],
-] as const)("join refuses a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
+] as const)("join rejects a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
   const folder = temporaryFolder();
   expect(await failure("join", ...flags, "--", "true", `--data-dir=${folder}/data`)).toMatch(message);
   expect(readdirSync(folder)).toEqual([]);

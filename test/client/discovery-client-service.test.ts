@@ -47,7 +47,7 @@ async function serve(flags: Readonly<Record<string, string>> = {}): Promise<stri
   return service.httpAddresses[0] ?? "";
 }
 
-test("members and an observer get the same cluster, and a further member is refused", async () => {
+test("members and an observer get the same cluster, and a further member is rejected", async () => {
   const client = new DiscoveryClient(await serve());
   const { url } = await client.create({ size: 2, label: "team-a" });
   const observed = client.waitUntilComplete(url);
@@ -122,7 +122,8 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   const keys = join(temporaryFolder(), "new.keys");
   writeFileSync(keys, `team ${KEY}\n`);
   const server = await serve({ "new-key": keys });
-  const [client, admin] = [new DiscoveryClient(server), new DiscoveryClient(server, { key: KEY })];
+  const client = new DiscoveryClient(server);
+  const admin = new DiscoveryClient(server, { key: KEY });
   await expect(client.create({ size: 3, signed: true })).rejects.toMatchObject({ code: "key_required" });
   await expect(admin.create({ size: 1, signed: true, members: ["a=http://a:1"] })).rejects.toThrow(
     "cannot declare",
@@ -167,7 +168,8 @@ test("no method sends or quotes the secret of a join URL, even of a damaged one"
   onTestFinished(() => void listener.close());
   await once(listener, "listening");
   const host = `127.0.0.1:${(listener.address() as AddressInfo).port}`;
-  const [client, key] = [new DiscoveryClient(`http://${host}`, { key: KEY }), new TokenKey()];
+  const client = new DiscoveryClient(`http://${host}`, { key: KEY });
+  const key = new TokenKey();
   const joinUrl = formatJoinUrl(`http://${host}`, key);
   for (const url of [joinUrl, ...damageJoinUrl(joinUrl).map(([, text]) => text)]) {
     const results = await Promise.allSettled([

@@ -130,7 +130,7 @@ describe("SRV bootstrap fails", () => {
   });
 });
 
-test.for(["a/b.d.test", "a,b=c.d.test"])("SRV bootstrap refuses the target %s", async (target) => {
+test.for(["a/b.d.test", "a,b=c.d.test"])("SRV bootstrap rejects the target %s", async (target) => {
   await expect(find({ [HTTP]: ["a.d.test:2380", `${target}:2380`] })).rejects.toThrow(
     `the target "${target}" is not a host name; remove its record`,
   );

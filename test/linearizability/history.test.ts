@@ -213,7 +213,8 @@ test("the checker accepts long histories with indeterminate calls, and finds a s
     const history = makeHistory(choices, { clients: 10, operations: 1500, indeterminatePercent: 3 });
     expect(checkHistory(history).type, `seed ${seed}`).toBe("linearizable");
     const reads = history.filter(({ outcome }) => outcome.type === "read");
-    const [early, late] = [reads[10], reads.at(-10)];
+    const early = reads[10];
+    const late = reads.at(-10);
     if (early === undefined || late === undefined) throw new Error("too few reads");
     const stale = history.map((operation) =>
       operation === late ? { ...late, outcome: early.outcome } : operation,

@@ -134,7 +134,8 @@ class Links {
   }
 
   take(at: number): void {
-    const [before, after] = [this.#before(at), this.after(at)];
+    const before = this.#before(at);
+    const after = this.after(at);
     this.#next[before] = after;
     this.#previous[after] = before;
   }

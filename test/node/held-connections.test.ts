@@ -4,7 +4,9 @@ import { HeldConnections } from "#node/held-connections.ts";
 
 test("held connections are released in order, and later ones go straight to the handler", () => {
   const held = new HeldConnections();
-  const [first, second, later] = [new Socket(), new Socket(), new Socket()];
+  const first = new Socket();
+  const second = new Socket();
+  const later = new Socket();
   held.onHttp2(first);
   held.onHttp2(second);
   const served: Socket[] = [];
@@ -16,7 +18,8 @@ test("held connections are released in order, and later ones go straight to the 
 
 test("a held connection that closes with an error is not passed to the handler", async () => {
   const held = new HeldConnections();
-  const [gone, stays] = [new Socket(), new Socket()];
+  const gone = new Socket();
+  const stays = new Socket();
   held.onHttp2(gone);
   held.onHttp2(stays);
   gone.destroy(new Error("reset"));
@@ -35,7 +38,8 @@ test("at most 1,024 connections are held, and the next one is closed", () => {
 
 test("closing before the release destroys held and later connections", () => {
   const held = new HeldConnections();
-  const [waiting, later] = [new Socket(), new Socket()];
+  const waiting = new Socket();
+  const later = new Socket();
   held.onHttp2(waiting);
   held.close();
   held.onHttp2(later);

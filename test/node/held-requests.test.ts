@@ -10,7 +10,9 @@ function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: Se
 
 test("held requests are released in order, and later ones go straight to the handler", () => {
   const held = new HeldRequests();
-  const [first, second, later] = [exchange(), exchange(), exchange()];
+  const first = exchange();
+  const second = exchange();
+  const later = exchange();
   held.onRequest(first.incoming, first.outgoing);
   held.onRequest(second.incoming, second.outgoing);
   const handled: ServerResponse[] = [];
@@ -22,7 +24,8 @@ test("held requests are released in order, and later ones go straight to the han
 
 test("a held request whose client disconnects is not passed to the handler", () => {
   const held = new HeldRequests();
-  const [gone, stays] = [exchange(), exchange()];
+  const gone = exchange();
+  const stays = exchange();
   held.onRequest(gone.incoming, gone.outgoing);
   held.onRequest(stays.incoming, stays.outgoing);
   gone.outgoing.emit("close");
@@ -41,7 +44,9 @@ test("at most 1,024 requests are held, and the next one gets 503", () => {
 
 test("closing answers held and later requests with 503, unless they were released", () => {
   const held = new HeldRequests();
-  const [waits, later, served] = [exchange(), exchange(), exchange()];
+  const waits = exchange();
+  const later = exchange();
+  const served = exchange();
   held.onRequest(waits.incoming, waits.outgoing);
   held.close();
   held.onRequest(later.incoming, later.outgoing);

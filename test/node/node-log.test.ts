@@ -22,7 +22,8 @@ const messages = (lines: readonly string[]): string[] =>
 
 test("each log line is written to every output", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
-  const [stdout, stderr] = [capture("stdout"), capture("stderr")];
+  const stdout = capture("stdout");
+  const stderr = capture("stderr");
   const log = new NodeLog({
     logLevel: "info",
     logOutputs: ["stdout", "stderr", file],

@@ -52,7 +52,7 @@ function changed(roles: Roles, changes: readonly ConfChangeSingle[]): Roles {
   return after;
 }
 
-/** The result, or the message with which the change was refused. */
+/** The result, or the message with which the change was rejected. */
 function outcomeOf(run: () => ConfChangeResult): ConfChangeResult | string {
   try {
     return run();
@@ -97,7 +97,7 @@ const settled: fc.Arbitrary<ConfState> = fc
 const NO_VOTERS = "removed all voters";
 
 describe("configuration changes, compared with a model of roles", () => {
-  test("a simple change gives the model's roles, or is refused", () => {
+  test("a simple change gives the model's roles, or is rejected", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
         const roles = changed(rolesOf(config), changes);
@@ -116,7 +116,7 @@ describe("configuration changes, compared with a model of roles", () => {
     );
   });
 
-  test("a joint change gives the model's roles after leaving, or is refused", () => {
+  test("a joint change gives the model's roles after leaving, or is rejected", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
         const roles = changed(rolesOf(config), changes);
@@ -189,7 +189,7 @@ describe("safety: successive configurations have no disjoint quorums", () => {
     );
   });
 
-  test("a simple change of several voters would allow disjoint quorums, and is refused", () => {
+  test("a simple change of several voters would allow disjoint quorums, and is rejected", () => {
     const config = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
     expect(allMeet(config, { ...EMPTY_CONF_STATE, voters: [1n, 4n, 5n] })).toBe(false);
     expect(outcomeOf(() => simple(config, parseChanges("r2 r3 v4 v5")))).toContain("more than one voter");
@@ -290,7 +290,7 @@ describe("restoring a stored configuration", () => {
     ["outgoing voters only", { votersOutgoing: [1n] }, NO_VOTERS],
     ["autoLeave outside a joint configuration", { voters: [1n], autoLeave: true }, "cannot be left"],
     ["a non-voter in learnersNext", { voters: [1n], learnersNext: [2n] }, "2 is to become a learner"],
-  ])("refuses %s", (_, stored, reason) => {
+  ])("rejects %s", (_, stored, reason) => {
     expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(RefusedError);
     expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(reason);
   });

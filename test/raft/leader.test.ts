@@ -65,7 +65,7 @@ describe("thesis, 4.1: single-member configuration changes", () => {
     );
   });
 
-  test("a new leader refuses changes at first, because its inherited entries may contain one", () => {
+  test("a new leader rejects changes at first, because its inherited entries may contain one", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.proposeConfChange(confChangeV1("addNode", 4n));
     leader.receive(appResp, 2n, 1, { index: 1 });
@@ -77,7 +77,7 @@ describe("thesis, 4.1: single-member configuration changes", () => {
     expect(leader.changes).toHaveLength(1);
   });
 
-  test("entries proposed together with a refused change keep their indexes", () => {
+  test("entries proposed together with a rejected change keep their indexes", () => {
     const leader = new Member(1n).elect(2n);
     const refused = proposal(NO_BYTES, EntryType.confChangeV2);
     leader.receive(prop, 2n, 0, { entries: [proposal(bytes("a")), refused, proposal(bytes("b"))] });
@@ -180,7 +180,7 @@ describe("thesis, 4.3: joint configurations", () => {
     expect(configOf(group, 4n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: [] });
   });
 
-  test("leaving is refused if the configuration is not joint", () => {
+  test("leaving is rejected if the configuration is not joint", () => {
     const group = makeGroup(THREE, THREE);
     change(group, 1n, "auto");
     expect(group.get(1n).changes).toEqual([]);

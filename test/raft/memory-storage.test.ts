@@ -64,7 +64,7 @@ describe("compaction", () => {
     expect(storage.entries(5, 7, Infinity)).toBe(UNAVAILABLE);
   });
 
-  test("is refused at a compacted index, and fails an assertion past the last index", () => {
+  test("is rejected at a compacted index, and fails an assertion past the last index", () => {
     storage.compact(3);
     expect(() => storage.compact(3)).toThrow(RefusedError);
     expect(() => storage.compact(6)).toThrow("compact to 6 is past the last index 5");
@@ -88,7 +88,7 @@ describe("snapshots", () => {
     expect(log()).toHaveLength(5);
   });
 
-  test("replace the whole log when applied, and are refused if out of date", () => {
+  test("replace the whole log when applied, and are rejected if out of date", () => {
     storage.applySnapshot(snapshotAt(9));
     expect([storage.firstIndex(), storage.lastIndex(), storage.term(9)]).toEqual([10, 9, 2]);
     expect(storage.initialState().confState.voters).toEqual([1n]);

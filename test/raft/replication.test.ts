@@ -84,7 +84,7 @@ describe("paper, 5.3: log replication", () => {
     { name: "matches", terms: [1, 1], index: 2, logTerm: 1, refused: false },
     { name: "has another term", terms: [1, 1], index: 2, logTerm: 2, refused: true },
     { name: "is missing", terms: [1, 1], index: 3, logTerm: 1, refused: true },
-  ])("if an append's previous entry $name on the follower, reject is $refused", (row) => {
+  ])("if an append's previous entry $name on the follower, reject is $rejected", (row) => {
     const follower = new Member(2n, { terms: row.terms });
     follower.receive(app, 1n, 2, { index: row.index, logTerm: row.logTerm });
     expect(follower.work()).toMatchObject([{ type: appResp, to: 1n, index: row.index, reject: row.refused }]);
@@ -347,7 +347,7 @@ describe("paper, section 7: snapshots", () => {
     expect(follower.log()).toEqual(["1/1", "1/2"]);
   });
 
-  test("a snapshot with an invalid configuration is refused before the log changes", () => {
+  test("a snapshot with an invalid configuration is rejected before the log changes", () => {
     const follower = new Member(2n, { terms: [1, 1] });
     const confState = { ...follower.node.status().config, learners: [2n] };
     const snapshot = { ...snapshotAt(follower, 9, 1), confState };

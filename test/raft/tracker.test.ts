@@ -109,7 +109,7 @@ describe("votes", () => {
     expect(tracker.tallyVotes()).toEqual({ granted: 1, rejected: 0, result: "pending" });
   });
 
-  test("in a joint configuration both halves must grant, and either can refuse", () => {
+  test("in a joint configuration both halves must grant, and either can reject", () => {
     const tracker = tracking(JOINT);
     const resultOf = (granted: readonly bigint[], rejected: readonly bigint[]): string =>
       tracker.voteResult((id) => granted.includes(id) || (rejected.includes(id) ? false : undefined));

@@ -39,7 +39,9 @@ export function makeAuthority(): TestAuthority {
     folder,
     caFile: file("ca.pem"),
     issue(name, days = 2, names = "IP:127.0.0.1") {
-      const [key, csr, cert] = [file(`${name}.key`), file(`${name}.csr`), file(`${name}.pem`)];
+      const key = file(`${name}.key`);
+      const csr = file(`${name}.csr`);
+      const cert = file(`${name}.pem`);
       openssl("req", ...newKey, "-subj", `/CN=${name}`, "-keyout", key, "-out", csr);
       const alternatives = names === "" ? "" : `subjectAltName=${names}\n`;
       writeFileSync(file("ext"), `extendedKeyUsage=serverAuth,clientAuth\n${alternatives}`);
@@ -56,7 +58,9 @@ export function makeAuthority(): TestAuthority {
       return { certFile: cert, keyFile: key };
     },
     revoke(...certificates) {
-      const [pem, der, config] = [file("crl.pem"), file("crl.der"), file("ca.cnf")];
+      const pem = file("crl.pem");
+      const der = file("crl.der");
+      const config = file("ca.cnf");
       writeFileSync(file("index.txt"), "");
       writeFileSync(
         config,

@@ -153,7 +153,8 @@ export class MemoryBackend implements Backend {
 
   /** Returns the index of the first revision at or after the given one. */
   #search(main: number, sub: number): number {
-    let [low, high] = [0, this.#revisions.length];
+    let low = 0;
+    let high = this.#revisions.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const found = this.#revisions[middle];

@@ -8,7 +8,8 @@ const YEAR_MS = 365 * 86_400_000;
 export function settleWallClock(): void {
   const { earliest, latest } = wallClock.read();
   if (earliest === latest) return;
-  const [system, monotonic] = [Date.now(), performance.now()];
+  const system = Date.now();
+  const monotonic = performance.now();
   const spies = [
     vi.spyOn(Date, "now").mockReturnValue(system + YEAR_MS),
     vi.spyOn(performance, "now").mockReturnValue(monotonic + YEAR_MS),

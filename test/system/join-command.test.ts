@@ -81,7 +81,8 @@ test.for(["open", "signed"])(
 test("join as process 1 stays etcd's parent, and works with a configuration file", async (context) => {
   const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
   const url = await (await sharedService(lab)).newSignedToken(1);
-  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const peer = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${await freePort()}`;
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(join(lab.dir, "etcd.yaml"), `name: a\ndiscovery: ${url}\n${urls}`);
   const container = lab.start("container", "unshare", [

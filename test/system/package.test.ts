@@ -130,7 +130,8 @@ const REGISTER = `import("quorate").then(async ({ DiscoveryClient, startCluster 
 /** @param installed The folder of the installed package. */
 async function useFromProject(lab: Lab, installed: string): Promise<void> {
   const nodeOf = (version: string): string => join(lab.dir, version, "node");
-  const [node, tools] = [nodeOf(RUNTIMES[0]), join(ROOT, "node_modules")];
+  const node = nodeOf(RUNTIMES[0]);
+  const tools = join(ROOT, "node_modules");
   const link = (name: string, folder: string): void =>
     symlinkSync(folder, join(lab.dir, "node_modules", name));
   mkdirSync(join(lab.dir, "node_modules"));

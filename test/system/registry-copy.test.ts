@@ -39,7 +39,8 @@ const storeUrl = shared(async (lab) =>
 
 test("a registry copy carries labels, key names, owner keys, idempotency keys and refusals both ways", async (context) => {
   const [lab] = openLab(context, etcd35);
-  const [store, key] = [await storeUrl(lab), "0123456789abcdef"];
+  const store = await storeUrl(lab);
+  const key = "0123456789abcdef";
   await lab.ok("sh", ["-c", `echo team-a ${key} > keys`]);
   const serve = (...flags: string[]) => Quorate.start(lab, { flags: ["--admin-key=keys", ...flags] });
   let service = await serve("--new-key=keys", "--require-owner-key");
@@ -83,7 +84,8 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
 
 test("a token of the previous release keeps its DNS name in both stores, and a new token has only its hash", async (context) => {
   const [lab, [[, previous], dig]] = openLab(context, both(both(etcd35, previousNode), findProgram("dig")));
-  const [store, query] = [await storeUrl(lab), "size=1&member=a=http://10.0.0.1:2380"];
+  const store = await storeUrl(lab);
+  const query = "size=1&member=a=http://10.0.0.1:2380";
   const create = async () => new URL(await service.newToken(query)).pathname.slice(1);
   const resolves = async (domain: string) => {
     const port = service.dns.replace(/.*:/, "");
@@ -92,7 +94,8 @@ test("a token of the previous release keeps its DNS name in both stores, and a n
     );
   };
   let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await freePort()}` });
-  const [old, created] = [await create(), [] as string[]];
+  const old = await create();
+  const created = [] as string[];
   for (const [from, to, flags] of [
     [undefined, "registry", []],
     ["registry", store, ["--store=etcd", `--store-endpoints=${store}`, "--store-prefix=/names/"]],
@@ -113,7 +116,8 @@ test("a token of the previous release keeps its DNS name in both stores, and a n
 
 test("real members keep waiting while the registry moves to etcd and back, and a backup restores", async (context) => {
   const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
-  const [store, port] = [await storeUrl(lab), await freePort()];
+  const store = await storeUrl(lab);
+  const port = await freePort();
   const inEtcd = ["--store=etcd", `--store-endpoints=${store}`];
   const serve = (...flags: string[]) =>
     Quorate.start(lab, { port, flags: ["--dns-allow-domain=example.test", ...flags] });
@@ -252,7 +256,8 @@ test("a registry copy's verification finds a changed field", async (context) => 
 
 test("a registry copy survives the loss of each write's first response", async (context) => {
   const { keyspace, place, fill } = await openPlace(context);
-  const [send, sent] = [keyspace.txn.bind(keyspace), new Set()];
+  const send = keyspace.txn.bind(keyspace);
+  const sent = new Set();
   keyspace.txn = async (txn, timeoutMs) => {
     const result = await send(txn, timeoutMs);
     if (sent.has(txn)) return result;
@@ -266,7 +271,8 @@ test("a registry copy survives the loss of each write's first response", async (
 test("a registry copy rejects a changing source, or with --live copies it as it was", async (context) => {
   const { lab, prefix, place, fill, put } = await openPlace(context);
   await fill(tombstones(3));
-  const [source, file] = [await openEtcdSource(place), join(lab.dir, "registry.db")];
+  const source = await openEtcdSource(place);
+  const file = join(lab.dir, "registry.db");
   async function* tokens(): AsyncGenerator<CopiedToken> {
     await Promise.all([put(`${prefix}tokens/late`), put(place.layout.updated)]);
     yield* source.tokens();

@@ -30,7 +30,8 @@ const NODES = [
   { name: "infra2", address: "10.0.1.12" },
 ] as const;
 const NAMES: readonly string[] = NODES.map(({ name }) => name);
-const [CLIENT_PORT, PEER_PORT] = [2379, 2380];
+const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
 
 const withNamespace = <T>(found: Found<T>): Found<readonly [T, string]> =>
   namespaces.type === "missing" ? namespaces : both(found, findProgram("dig"));
@@ -184,7 +185,7 @@ test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own er
   expect(member.program.output).toMatch(/error querying DNS SRV records for _etcd-server-ssl/);
 });
 
-test("with both http and https SRV records, etcd 3.5 merges them into one member; quorate refuses", async (context) => {
+test("with both http and https SRV records, etcd 3.5 merges them into one member; quorate rejects", async (context) => {
   const needed = both(both(etcd35, quorateNode), findProgram("dnsmasq"));
   const [lab, [[[etcd, quorate], dnsmasq]]] = openLab(context, withNamespace(needed));
   const [{ name, address }, { name: other }] = NODES;

@@ -26,11 +26,14 @@ import { type Lab, openLab, type Place, type StartOptions } from "../support/lab
 import { ADMIN_PATH, probeMachines } from "../support/lab/machine.ts";
 import { openNamespace, UNSHARE } from "../support/lab/namespace.ts";
 
-const [SERVICE, MEMBER, LEARNER] = ["10.0.1.1", "10.0.1.10", "10.0.1.11"];
+const SERVICE = "10.0.1.1";
+const MEMBER = "10.0.1.10";
+const LEARNER = "10.0.1.11";
 const NETWORK = { addresses: [SERVICE, MEMBER, LEARNER], nameserver: SERVICE };
 const KEY = new TokenKey();
 const JOIN_URL = formatJoinUrl(`http://${SERVICE}:8087`, KEY);
-const [OLDER, NEWER] = ["2026-01-31T08:00:00Z", "2026-01-31T09:00:00Z"];
+const OLDER = "2026-01-31T08:00:00Z";
+const NEWER = "2026-01-31T09:00:00Z";
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 const COUNT_PACKETS = `table inet count { chain output { type filter hook output priority 0;
   ip daddr 127.0.0.1 accept; counter; }; }`;
@@ -48,7 +51,8 @@ async function openNetwork(lab: Lab): Promise<Place> {
  */
 async function backUpProduction(lab: Lab, source: EtcdBinaries): Promise<void> {
   const place = await openNetwork(lab);
-  const [client, peer] = [`http://${MEMBER}:2379`, `http://${MEMBER}:2380`];
+  const client = `http://${MEMBER}:2379`;
+  const peer = `http://${MEMBER}:2380`;
   const flags = [
     ...(source.command ?? []),
     ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${client}`),

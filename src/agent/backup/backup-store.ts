@@ -63,7 +63,8 @@ export class BackupStore {
   /** Stores a backup, reads it back and finds it in the listing. */
   async add(info: BackupInfo, plain: Chunks): Promise<Backup> {
     const name = this.#format.nameOf(info);
-    const [sent, stored] = [createHash("sha256"), createHash("sha256")];
+    const sent = createHash("sha256");
+    const stored = createHash("sha256");
     await this.#explained("store a backup", () =>
       this.#destination.put(name, this.#format.seal(name, hashed(plain, sent))),
     );

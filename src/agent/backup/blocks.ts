@@ -9,17 +9,21 @@ export async function* blocks(
   source: Chunks,
   sizeOf: (index: number) => number,
 ): AsyncGenerator<{ block: Buffer; index: number; isLast: boolean }> {
-  let [block, filled, index] = [Buffer.alloc(sizeOf(0)), 0, 0];
+  let block = Buffer.alloc(sizeOf(0));
+  let filled = 0;
+  let index = 0;
   for await (const chunk of source)
     for (let at = 0; at < chunk.length; ) {
       if (filled === block.length) {
         yield { block, index, isLast: false };
-        [filled, index] = [0, index + 1];
+        filled = 0;
+        index = index + 1;
         if (sizeOf(index) !== block.length) block = Buffer.alloc(sizeOf(index));
       }
       const piece = chunk.subarray(at, at + block.length - filled);
       block.set(piece, filled);
-      [at, filled] = [at + piece.length, filled + piece.length];
+      at = at + piece.length;
+      filled = filled + piece.length;
     }
   yield { block: block.subarray(0, filled), index, isLast: true };
 }

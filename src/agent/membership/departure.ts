@@ -12,7 +12,7 @@ import type { JoinLock, RunningCluster } from "../rules/survey.ts";
 import type { JoinClock } from "../support/wait-log.ts";
 import { locked, poll, validMs } from "./replacement.ts";
 
-/** An election makes members look unhealthy for a moment, so a refusal or a member's silence must last this long. */
+/** An election makes members look unhealthy for a moment, so a rejection or a member's silence must last this long. */
 const CERTAIN_MS = 3000;
 
 /** Only `roster` opens a connection. The errors are those of RunningCluster. */

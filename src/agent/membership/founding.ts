@@ -181,7 +181,8 @@ export class Founding {
   /** @returns the cluster, or why this machine must not found it. */
   async #found(descriptor: Descriptor, { registrations }: TokenState): Promise<InitialCluster | string> {
     const token = foundingToken(this.#ports.token.key.token, registrations);
-    const [names, urls] = [registrations.map(({ name }) => name), urlsOf(registrations)];
+    const names = registrations.map(({ name }) => name);
+    const urls = urlsOf(registrations);
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
       return "the discovery service lists a name or a peer URL twice";
     if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
@@ -189,7 +190,8 @@ export class Founding {
     const others = registrations.filter((each) => !isTwin(each, this.#self));
     await this.#ports.checks.beforeStart(others);
     const cluster = initialCluster(registrations.map(valueFor), token);
-    const [clusterId, own] = [foundCluster(cluster.members, token).id, memberId(this.#self.peerUrls, token)];
+    const clusterId = foundCluster(cluster.members, token).id;
+    const own = memberId(this.#self.peerUrls, token);
     const { report } = this.#ports.token;
     const reported = report === undefined ? [] : [report];
     const probed = await this.#ports.probe.views([
@@ -254,7 +256,8 @@ export class Founding {
 
   /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */
   async #readOrRestore(): Promise<TokenState> {
-    const [{ token }, descriptor] = [this.#ports, this.#descriptor];
+    const { token } = this.#ports;
+    const descriptor = this.#descriptor;
     try {
       return await token.read();
     } catch (error) {

@@ -14,7 +14,8 @@ const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: readonly Member[]): MoveDecision {
   const own = members.find(({ id }) => id === self.id);
   if (own === undefined || !hasMoved(own, self)) return { type: "stay" };
-  const [from, to] = [own.peerUrls, self.peerUrls];
+  const from = own.peerUrls;
+  const to = self.peerUrls;
   const differs = `the cluster knows this member at ${from.join(",")}, but --initial-advertise-peer-urls is ${to.join(",")}`;
   // An update can make a learner look like a voter. It may still be promoted, if another member answers at its old address.
   if (own.isLearner) return { type: "wait", reason: `${differs}, and a learner cannot change its URLs` };

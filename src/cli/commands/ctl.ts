@@ -16,7 +16,8 @@ export const ctl: Command = {
 };
 
 async function manualOf(name: string, entry: CommandEntry | CommandGroup): Promise<Manual> {
-  const [title, examples] = [`${name}: ${entry.summary}`, examplesOf(name, entry)];
+  const title = `${name}: ${entry.summary}`;
+  const examples = examplesOf(name, entry);
   if ("commands" in entry) {
     const subcommands = Object.entries(entry.commands).map(
       ([word, child]) =>

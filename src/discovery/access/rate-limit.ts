@@ -6,7 +6,7 @@ import { RetryLaterError } from "../rules/refusal.ts";
 const CLIENTS_MAX = 10_000;
 
 export class RateLimit {
-  /** The requests refused since the start. */
+  /** The requests rejected since the start. */
   refused = 0;
   /** Gets the client's address for each of them. */
   onRejected: ((from: string) => void) | undefined;

@@ -60,7 +60,8 @@ export class ManagedCertificate implements ServerTls {
   constructor(options: AcmeOptions, dataDir: string, logger: Logger) {
     const ca = options.directory.replace("https://", "").replaceAll(/[^\w.]+/g, "-");
     const path = (name: string): string => join(dataDir, "acme", ca, name);
-    const [account, certificate] = [path("account.key"), path(`${options.host}.pem`)];
+    const account = path("account.key");
+    const certificate = path(`${options.host}.pem`);
     this.#options = options;
     this.#logger = logger;
     this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };

@@ -96,7 +96,8 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
     const servers = all.filter((peer) => peer.scheme === scheme);
     const isJoining = isFollowed(cluster) && (member.isLearner || member.name === "");
     const clients = isJoining ? [] : clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
-    const [own, forClients] = [addressesOf(servers), addressesOf(clients)];
+    const own = addressesOf(servers);
+    const forClients = addressesOf(clients);
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
     const clientName = own.join() === forClients.join() ? ownName : clientNameOf(member, site);
     addSrv(services, "_etcd-server", servers, ownName);

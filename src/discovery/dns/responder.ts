@@ -283,7 +283,8 @@ export class Responder {
 
   #invalidate({ before, after }: ClusterChange): void {
     const cluster = after ?? before;
-    const [label, domain] = [cluster && dnsLabelOf(cluster), cluster?.domain];
+    const label = cluster && dnsLabelOf(cluster);
+    const domain = cluster?.domain;
     for (const zone of this.zones) {
       const isOwned = domain !== undefined && zoneOf(this.zones, domain) === zone;
       if (isOwned || (zone.holdsTokens && label !== undefined))

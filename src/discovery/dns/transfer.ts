@@ -74,7 +74,8 @@ export class ZoneTransfers {
     try {
       const soa = responder.soa(zone);
       let writer = startMessage(query, zone.name);
-      let [records, bytes] = [0, 0];
+      let records = 0;
+      let bytes = 0;
       const finish = (): Uint8Array => {
         const message = finishMessage(writer, query);
         bytes += message.length;

@@ -1,7 +1,8 @@
 /** Limits the truncated replies to flooding networks. Sending is most of a query's cost, and would delay other networks. */
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
-const [BURST, PER_SECOND] = [500, 5000];
+const BURST = 500;
+const PER_SECOND = 5000;
 
 export class TruncationBudget {
   readonly #bucket = new TokenBucket(BURST, PER_SECOND, performance.now());

@@ -18,7 +18,7 @@ export interface HttpEnv {
     caller: Caller;
     /** The index at which the request read its token. A client that gets an error may wait from the next index. */
     readIndex: number | undefined;
-    /** A body can be read only once, and the page for a refused form needs it again. */
+    /** A body can be read only once, and the page for a rejected form needs it again. */
     form: Promise<URLSearchParams> | undefined;
   };
 }

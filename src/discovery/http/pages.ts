@@ -69,7 +69,8 @@ export function openApi({ urls }: HttpServices): HttpHandler {
 }
 
 export function about({ options, urls }: HttpServices): HttpHandler {
-  const [isPublic, acme] = [options.publicHost !== undefined, options.acme !== undefined];
+  const isPublic = options.publicHost !== undefined;
+  const acme = options.acme !== undefined;
   const settings = { public: isPublic, acme, contact: options.contact, zones: servedZones(options) };
   return (c) => {
     const body: About = { url: urls.baseOf(c), ...settings };

@@ -133,7 +133,8 @@ function toStatusAnnouncement({
 }
 
 function signedOf(cluster: Cluster): StatusSigned {
-  const [descriptor, report] = [descriptorOf(cluster), reportOf(cluster)];
+  const descriptor = descriptorOf(cluster);
+  const report = reportOf(cluster);
   return {
     found_until: descriptor?.foundUntil ? isoTime(descriptor.foundUntil) : undefined,
     generation: report?.generation,

@@ -1,6 +1,6 @@
 /** Builds the `X-Quorate-Warning` header, which is meant for people. etcd ignores it. */
 
-/** Longer lists are cut: some clients refuse headers of several KB. */
+/** Longer lists are cut: some clients reject headers of several KB. */
 const WARNING_LENGTH_MAX = 2000;
 
 /** Returns no header if there are no warnings. Characters outside printable ASCII are escaped as `\uXXXX`. */

@@ -113,7 +113,8 @@ export class GroupCommit {
       return batch;
     } catch (error) {
       if (!(error instanceof RejectedChangeError)) throw error;
-      const [token, position] = [error.change.token, changes.indexOf(error.change)];
+      const token = error.change.token;
+      const position = changes.indexOf(error.change);
       assert(position >= 0, () => "the store rejected a change that is not in the batch");
       rejections.set(token, error);
       const rest = batch.filter(({ change }, at) => at < position || change.token !== token);

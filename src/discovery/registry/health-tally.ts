@@ -39,7 +39,8 @@ export class HealthTally {
         0,
         [...counts].reduce((sum, [until, count]) => (now < until ? sum + count : sum), 0),
       );
-    const [healthy, degraded] = [fresh(this.#byTime.healthy), fresh(this.#byTime.degraded)];
+    const healthy = fresh(this.#byTime.healthy);
+    const degraded = fresh(this.#byTime.degraded);
     return { healthy, degraded, silent: Math.max(0, this.#total - healthy - degraded) };
   }
 }

@@ -70,7 +70,7 @@ export interface Registry {
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken, idempotency_key_used. */
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
-  /** Returns or refuses only when the state behind the decision is durable. Updates of one token keep their order. */
+  /** Returns or rejects only when the state behind the decision is durable. Updates of one token keep their order. */
   update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;
   /**
    * Like `update`, for a registration. If this front end dies before it responds, the member can retry at any other.

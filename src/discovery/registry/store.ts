@@ -10,7 +10,7 @@ export type Change = { readonly token: Token } & (
   | { readonly before: Cluster; readonly after: undefined; readonly tombstone: Tombstone }
 );
 
-/** The store works, but it cannot hold one change. The rules should have refused that change, so this is a bug. */
+/** The store works, but it cannot hold one change. The rules should have rejected that change, so this is a bug. */
 export class RejectedChangeError extends Error {
   override readonly name = "RejectedChangeError";
   readonly change: Change;

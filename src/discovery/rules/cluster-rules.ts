@@ -384,7 +384,7 @@ export function deletionOf(
     ...(cluster.idempotencyHash && { idempotencyHash: cluster.idempotencyHash }),
   } as const;
   if (cluster.signed === undefined) return deletion;
-  // Anybody may have read the token's messages, so the tombstone must refuse them for as long as they could create it.
+  // Anybody may have read the token's messages, so the tombstone must reject them for as long as they could create it.
   const { time = 0, foundUntil = 0 } = descriptorOf(cluster) ?? {};
   const validUntil = Math.max(now + 2 * CLOCK_SKEW_MAX_MS, Math.min(foundUntil, now + WINDOW_KEPT_MS_MAX));
   return { ...deletion, at: Math.max(now, time), forgetAt: Math.max(deletion.forgetAt, validUntil + 1) };

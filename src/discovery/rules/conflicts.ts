@@ -1,8 +1,8 @@
 /**
- * Detects members that cannot be in the same cluster. The second one is refused when it registers. etcd would notice
+ * Detects members that cannot be in the same cluster. The second one is rejected when it registers. etcd would notice
  * only once the cluster is complete, and then every member would exit. Pure.
  *
- * A message leaves out the refused member, which logs, lists and pages put next to it.
+ * A message leaves out the rejected member, which logs, lists and pages put next to it.
  */
 import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";

@@ -1,4 +1,4 @@
-/** The errors with which the service refuses a request. Pure. */
+/** The errors with which the service rejects a request. Pure. */
 import type { RefusalCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
 

@@ -64,7 +64,7 @@ function isSameMember(a: RefusedRegistration, b: RefusedRegistration): boolean {
   return a.name === b.name && a.address === b.address;
 }
 
-/** Refused input has passed no validation, and tools print it to terminals. */
+/** Rejected input has passed no validation, and tools print it to terminals. */
 function sanitized(text: string, lengthMax: number): string {
   return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
 }

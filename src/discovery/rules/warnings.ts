@@ -113,7 +113,8 @@ function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
   const using = (scheme: string): Voter[] =>
     voters.filter(({ urls }) => urls.some((url) => url.scheme === scheme));
-  const [http, https] = [using("http"), using("https")];
+  const http = using("http");
+  const https = using("https");
   if (http.length > 0 && https.length > 0)
     warnings.push(
       `peer URLs mix http (${quoted(http)}) and https (${quoted(https)}): use one scheme on all members, because SRV records list only one`,

@@ -63,7 +63,8 @@ export class ActivityRecorder {
   /** Call this after storing the time. @param previous The time that any front end stored before. */
   async alive(previous: number | undefined): Promise<void> {
     // This front end's own last write also counts, because the clock of another may be behind.
-    const [from, now] = [Math.max(previous ?? Number.POSITIVE_INFINITY, this.#aliveAt), this.#now()];
+    const from = Math.max(previous ?? Number.POSITIVE_INFINITY, this.#aliveAt);
+    const now = this.#now();
     this.#aliveAt = now;
     if (now - from <= PAUSE_MS_MAX) return;
     this.#unsavedUptime = addUptime(this.#unsavedUptime, { since: now, outages: [[from, now]] }, now);
@@ -95,7 +96,8 @@ export class ActivityRecorder {
   /** Returns the figures of all front ends, including those that this one has not stored yet. @throws EnvironmentError */
   read(): Promise<Activity> {
     return this.#inTurn(async () => {
-      const [records, now] = [await this.#registry.activity(), this.#now()];
+      const records = await this.#registry.activity();
+      const now = this.#now();
       this.#sample();
       const uptime = this.#unsavedUptime ?? { since: now, outages: [] };
       const hours = await ownLane.inSlices(parseHours(records.values()));
@@ -124,15 +126,18 @@ export class ActivityRecorder {
   }
 
   #sample(): void {
-    const [before, totals] = [this.#sampled, addCounts(this.#sources.map((source) => source()))];
+    const before = this.#sampled;
+    const totals = addCounts(this.#sources.map((source) => source()));
     const growth = Object.entries(totals).map(([name, total = 0]) => ({
       [name]: Math.max(0, total - (before[name as keyof Counts] ?? 0)),
     }));
-    const [counts, { limit, free }] = [addCounts(growth), this.#storage()];
+    const counts = addCounts(growth);
+    const { limit, free } = this.#storage();
     const bytes = Math.max(0, limit - free);
     const isIdle = Object.keys(counts).length === 0;
     if (isIdle && Math.abs(bytes - this.#sampledBytes) <= limit * STORAGE_SHARE_MIN) return;
-    [this.#sampled, this.#sampledBytes] = [totals, bytes];
+    this.#sampled = totals;
+    this.#sampledBytes = bytes;
     const hour = Math.floor(this.#now() / HOUR_MS);
     const name = String(hour % HOURS_MAX);
     this.#unsaved.set(name, addHour(this.#unsaved.get(name), { hour, counts, bytes }));

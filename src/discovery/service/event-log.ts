@@ -126,7 +126,8 @@ export class EventLog {
     if (after === undefined) return this.write("token deleted", before, caller, before && progressOf(before));
     if (before === undefined) this.created(after, caller && { from: caller.from, keyName: after.createdBy });
     if (plan !== undefined) this.registered(plan);
-    const [last, report] = [before && reportOf(before), reportOf(after)];
+    const last = before && reportOf(before);
+    const report = reportOf(after);
     if (report === undefined) return;
     const { clusterId, generation, members, size } = report;
     const fields = { "cluster-id": clusterId };
@@ -155,7 +156,8 @@ export class EventLog {
     fields: Readonly<Record<string, string>>,
   ): void {
     this.#count("refused");
-    const [now, last] = [performance.now(), this.#seconds.get(event)];
+    const now = performance.now();
+    const last = this.#seconds.get(event);
     const second = last !== undefined && now - last.beganAt < 1000 ? last : { beganAt: now, refusals: 0 };
     this.#seconds.set(event, second);
     if (++second.refusals > REFUSALS_PER_SECOND_MAX) return;

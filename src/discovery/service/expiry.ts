@@ -59,7 +59,8 @@ export class ExpiryCollector {
   async #collect(): Promise<void> {
     const { registry, now, retire, batchSize = BATCH_SIZE } = this.#options;
     const stopped = this.#stopping.signal;
-    let [retired, forgotten] = [0, 0];
+    let retired = 0;
+    let forgotten = 0;
     const sweep = async (tokens: ExpiredTokens): Promise<void> => {
       while (!stopped.aborted) {
         const batch = await tokens.expired(now(), batchSize);

@@ -96,7 +96,8 @@ export class LiveTokens {
   async list(query: TokenQuery): Promise<ClusterPage> {
     const { earliest, latest } = this.clock.read();
     const clusters: Cluster[] = [];
-    let [next, bytes] = [query.cursor, 0];
+    let next = query.cursor;
+    let bytes = 0;
     for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
       const page = await this.registry.page({ ...query, cursor: next });
       for (const cluster of page.clusters) {

@@ -91,7 +91,8 @@ export class Discovery extends LiveTokens {
   constructor(options: DiscoveryOptions, savedTime: number | undefined) {
     const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
     const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [] } = options;
-    const [systemNow, ownLogger] = [options.now ?? Date.now, logger.named("discovery/service")];
+    const systemNow = options.now ?? Date.now;
+    const ownLogger = logger.named("discovery/service");
     const clock = tokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
     super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);

@@ -33,7 +33,8 @@ const DEFAULT_BYTES_MAX = 4096 * MIB;
 /** etcd's default quota, which is assumed for a store that does not report one. */
 const ASSUMED_CAPACITY = 2048 * MIB;
 /** The parts of the capacity at which new data stops, and then prepaid changes. The rest is for deletions. */
-const [NEW_DATA_UNTIL, PREPAID_UNTIL] = [0.6, 0.85];
+const NEW_DATA_UNTIL = 0.6;
+const PREPAID_UNTIL = 0.85;
 /** In a store with history, clients with a key can add new data up to this part of the capacity. */
 const KEYED_UNTIL = 0.8;
 /** Beyond NEW_DATA_UNTIL, a network's prepaid changes stop once its history takes this part of the capacity. */
@@ -47,7 +48,7 @@ const SPARE_VERSION_BYTES_MAX = 64 * 1024;
 /** Beyond this number, the network that was rejected longest ago loses its count. */
 const REJECTED_NETWORKS_MAX = 1000;
 const RETRY_SECONDS = 60;
-/** A new token also pays for its tombstone, so that deleting it is never refused. */
+/** A new token also pays for its tombstone, so that deleting it is never rejected. */
 export const CREATION_WRITES = 2;
 /** A voting member also pays for recording that its response was sent, and then that it was lost. */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
@@ -64,9 +65,9 @@ export interface StorageState {
   readonly limit: number;
   /** The bytes that new tokens can still use, including the part that needs a key. */
   readonly free: number;
-  /** The reason why every new token without a key is refused, if that is so. */
+  /** The reason why every new token without a key is rejected, if that is so. */
   readonly problem: string | undefined;
-  /** The changes refused since the start, by the bound that they reached. */
+  /** The changes rejected since the start, by the bound that they reached. */
   readonly refused: Readonly<Record<"network" | "total", number>>;
 }
 
@@ -172,7 +173,7 @@ export class StorageLimit {
     this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
   }
 
-  /** @throws EnvironmentError registry_full if even prepaid changes are refused. */
+  /** @throws EnvironmentError registry_full if even prepaid changes are rejected. */
   checkWritable(): void {
     if (!this.#room().isAtCeiling) return;
     const { problem, advice } = this.#describeFull();

@@ -49,7 +49,8 @@ function comparator(target: number, isDescending: boolean): (a: Pair, b: Pair) =
   };
   const direction = isDescending ? -1 : 1;
   return (a, b) => {
-    const [x, y] = [sortKey(a), sortKey(b)];
+    const x = sortKey(a);
+    const y = sortKey(b);
     return x === y ? 0 : x < y ? -direction : direction;
   };
 }

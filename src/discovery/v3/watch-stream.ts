@@ -81,7 +81,8 @@ export class TokenWatchStream {
 
   /** The stream counts towards `--client-limit`. */
   start(): void {
-    const [stream, { clients, polls }] = [this.#stream, this.#services];
+    const stream = this.#stream;
+    const { clients, polls } = this.#services;
     const address = clients.addressOfCall(stream.call);
     // This error makes the client reconnect and resume without missing an event.
     this.#releaseSlot = polls.add(address, () => this.fail(RPC_ERRORS.stopped));

@@ -6,11 +6,9 @@ import type { NodeSettings } from "./node-flags.ts";
 export function discoveryV3Config(settings: NodeSettings, serverName: string): DiscoveryV3Config | undefined {
   const { discoveryToken: token, discoveryEndpoints: endpoints } = settings;
   if (token === "") return undefined;
-  const [certFile, keyFile, caFile] = [
-    settings.discoveryCert,
-    settings.discoveryKey,
-    settings.discoveryCacert,
-  ];
+  const certFile = settings.discoveryCert;
+  const keyFile = settings.discoveryKey;
+  const caFile = settings.discoveryCacert;
   const hasUser = settings.discoveryUser !== "" && settings.discoveryPassword !== "";
   return {
     token,

@@ -27,7 +27,8 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   const names = listOrMake(dataDir, logger);
   for (const filename of names.filter((name) => !KNOWN.has(name) && !name.startsWith("aside-")))
     logger.warn("found invalid file under data directory", { filename, "data-dir": dataDir });
-  const [member, proxy] = [names.includes("member"), names.includes("proxy")];
+  const member = names.includes("member");
+  const proxy = names.includes("proxy");
   if (member && proxy) {
     throw new EnvironmentError("data_dir", "invalid datadir; both member and proxy directories exist", {
       advice: `move one of ${dataDir}/member and ${dataDir}/proxy away`,

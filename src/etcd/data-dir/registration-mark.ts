@@ -1,7 +1,7 @@
 /**
  * Distinguishes a node that was stopped while waiting for its peers from a member that lost its data. Both find their
  * ID registered, but only the first may continue, because it has never voted. This file is written before registering
- * and removed when the WAL is created. etcd has no such file, and refuses both.
+ * and removed when the WAL is created. etcd has no such file, and rejects both.
  */
 
 import { randomBytes } from "node:crypto";

@@ -80,7 +80,7 @@ export async function createWal(
 
 /**
  * Reads everything after `start` and opens the log for writing. A torn tail is truncated with a warning.
- * @param check Sees the contents before any file changes, and may throw to refuse them.
+ * @param check Sees the contents before any file changes, and may throw to reject them.
  * @throws EnvironmentError wal_corrupt (damaged), wal_mismatch (does not match `start`), wal_open
  */
 export async function openWal(

@@ -210,7 +210,7 @@ export function formatDuration(ms: number): string {
   return out;
 }
 
-/** One of a few words. @param refusal Returns a text to put before the expected words in an error. */
+/** One of a few words. @param rejection Returns a text to put before the expected words in an error. */
 export function choice<const T extends string>(
   help: string,
   options: readonly T[],

@@ -62,7 +62,7 @@ export function goDuration(help: string, shown: string): Flag<number> {
   return { type: "time.Duration", help, fallback, shown, placeholder: "DURATION", parse: parseGoDuration };
 }
 
-/** @param refusal Returns etcd's error text, which quotes the value for some flags only. */
+/** @param rejection Returns etcd's error text, which quotes the value for some flags only. */
 export function goChoice<const T extends string>(
   help: string,
   options: readonly T[],

@@ -129,7 +129,8 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
 
 /** Splits `iwjson` into `-i` and `-w json`: the first flag that needs a value takes the remaining letters. */
 function shortFlagsIn(letters: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
-  const [letter, rest] = [letters.slice(0, 1), letters.slice(1)];
+  const letter = letters.slice(0, 1);
+  const rest = letters.slice(1);
   const entry = Object.entries(flags).findLast(([, { short }]) => short === letter);
   if (entry === undefined) throw dialect.error({ type: "unknownFlag", name: letter, letters });
   const [name, flag] = entry;

@@ -34,7 +34,7 @@ export class Reservation {
     return true;
   }
 
-  /** False if the client has too many waiting requests, so that a new one should be refused. */
+  /** False if the client has too many waiting requests, so that a new one should be rejected. */
   get mayWait(): boolean {
     return this.#account.budget.room.mayWait(this.#account);
   }

@@ -11,7 +11,7 @@ import { ClientTally } from "./client-tally.ts";
 export const SMALL_BYTES = 16_384;
 /** Small responses may fill this share of the room, so that they pass beside a download on their connection. */
 const SMALL_SHARE = 0.75;
-/** Applied writes cannot be refused, so they wait beyond the bound. From this share of it on, no new request starts. */
+/** Applied writes cannot be rejected, so they wait beyond the bound. From this share of it on, no new request starts. */
 const OVERRUN_SHARE = 1.125;
 
 export interface Holder {

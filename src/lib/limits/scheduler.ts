@@ -292,7 +292,7 @@ export class Lane extends FairUser {
     scheduler.charge(this, ms);
   }
 
-  /** Counts a refusal if a new request would wait too long. @returns The seconds until a retry, or 0 to serve it. */
+  /** Counts a rejection if a new request would wait too long. @returns The seconds until a retry, or 0 to serve it. */
   refusal(): number {
     if (this.pieces <= BACKLOG_MAX.lanePieces) return 0;
     const { pieces, pieceMs } = this.client;

@@ -46,7 +46,8 @@ export function* sortInSteps<T>(
   meter: StepMeter = new StepMeter(),
 ): Steps<T[]> {
   const { length } = items;
-  let [from, to] = [items, items.slice()];
+  let from = items;
+  let to = items.slice();
   for (let width = 1; width < length; width *= 2, [from, to] = [to, from])
     for (let at = 0; at < length; ) {
       const middle = Math.min(at + width, length);

@@ -28,7 +28,8 @@ export class AutoCompactor {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [engine, mode] = [this.#engine, this.#mode];
+    const engine = this.#engine;
+    const mode = this.#mode;
     if (this.#isBusy) return;
     const startedAt = performance.now();
     const revision = this.#plan.poll(startedAt, engine.machine.kv.revision, engine.isUp && engine.isLeader);

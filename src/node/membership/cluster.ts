@@ -36,7 +36,7 @@ import { formatVersion, parseVersion } from "./version.ts";
 
 const NO_TTL: TtlOptions = { expiration: undefined, refresh: false };
 
-/** The result of a committed membership change. A refused change still goes to Raft, with member id 0. */
+/** The result of a committed membership change. A rejected change still goes to Raft, with member id 0. */
 export type ChangeOutcome =
   | { readonly type: "added" | "promoted" | "updated"; readonly member: Member }
   /** `member` is undefined if the member was unknown. */
@@ -108,7 +108,7 @@ export class Cluster {
     this.#removed = removed;
   }
 
-  /** Returns the reason to refuse a change, if any. All members must use the same `learnersMax`. */
+  /** Returns the reason to reject a change, if any. All members must use the same `learnersMax`. */
   check(change: ConfChangeV1, now: Nanoseconds, learnersMax = 1): ChangeRefusal | undefined {
     const { members, removed } = this.#load(now);
     const { type, nodeId: id } = change;
@@ -134,7 +134,7 @@ export class Cluster {
     return isNewLearner && learners >= learnersMax ? "tooManyLearners" : undefined;
   }
 
-  /** Applies a committed change, unless `check` refuses it. */
+  /** Applies a committed change, unless `check` rejects it. */
   apply(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const reason = this.check(change, now);
     return reason === undefined ? this.applyChecked(change, now) : { type: "refused", reason };
@@ -228,7 +228,7 @@ export class Cluster {
     return event instanceof V2Error ? undefined : event;
   }
 
-  /** A write that was checked cannot be refused by the store. */
+  /** A write that was checked cannot be rejected by the store. */
   #must(result: Event | V2Error): void {
     assert(!(result instanceof V2Error), () => {
       const { name, cause } = result as V2Error;

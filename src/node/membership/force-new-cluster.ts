@@ -62,7 +62,7 @@ export function standaloneLog({
   return { committed, commit, appended };
 }
 
-/** Returns the sorted ids that were added and not removed. Refused changes are included, as in etcd. */
+/** Returns the sorted ids that were added and not removed. Rejected changes are included, as in etcd. */
 function memberIds(confState: ConfState | undefined, entries: readonly Entry[]): bigint[] {
   const ids = new Set([...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
   for (const entry of entries) {

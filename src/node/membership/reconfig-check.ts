@@ -1,6 +1,6 @@
 /**
  * Checks that a membership change keeps the quorum before it is proposed (`--strict-reconfig-check`). Each check
- * returns the reason to refuse, if any. Pure. Source: etcd `server/etcdserver/server.go` (mayAddMember,
+ * returns the reason to reject, if any. Pure. Source: etcd `server/etcdserver/server.go` (mayAddMember,
  * mayRemoveMember, mayPromoteMember, isLearnerReady), `util.go`, `api/membership/cluster.go` (IsReadyTo…).
  */
 import type { Member } from "#etcd/members/member.ts";
@@ -21,7 +21,7 @@ export interface ClusterHealth {
   activeSince(id: bigint): number | undefined;
 }
 
-/** A learner is also refused unless the healthy voting members would be a quorum after its promotion. */
+/** A learner is also rejected unless the healthy voting members would be a quorum after its promotion. */
 export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusal | undefined {
   const voters = votersOf(health.members);
   const started = voters.filter(isStarted).length;
@@ -48,7 +48,7 @@ export function checkRemove(health: ClusterHealth, id: bigint): CheckRefusal | u
 /**
  * Runs on the leader, which alone knows each member's progress.
  * @param match The learner's match index. Undefined if Raft does not know the learner.
- * @param isStrict `--strict-reconfig-check`. A lagging learner is refused even without it.
+ * @param isStrict `--strict-reconfig-check`. A lagging learner is rejected even without it.
  */
 export function checkPromote(
   members: readonly Member[],

@@ -1,4 +1,4 @@
-/** Why a membership change is refused, with etcd's texts, which clients parse. Pure. */
+/** Why a membership change is rejected, with etcd's texts, which clients parse. Pure. */
 
 /** Detected by every member when it applies a change (etcd `membership/errors.go`). */
 export const CHANGE_REFUSALS = {

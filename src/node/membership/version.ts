@@ -83,7 +83,8 @@ function lowestVersion(texts: readonly (string | undefined)[]): Version | undefi
 
 /** Whether a member is older than its cluster version and must stop, as etcd does. */
 export function isBelowCluster(own: string, clusterVersion: string): boolean {
-  const [member, cluster] = [parseVersion(own), parseVersion(clusterVersion)];
+  const member = parseVersion(own);
+  const cluster = parseVersion(clusterVersion);
   if (member === undefined || cluster === undefined) return false;
   return compareMinors(member, cluster) < 0;
 }

@@ -70,10 +70,10 @@ export async function getDowngradeEnabled(peerUrl: string, options: MemberReques
 }
 
 /**
- * Sends `POST /members/promote/ID` to the leader. A `failed` result may be retried. etcd identifies refusals by their
+ * Sends `POST /members/promote/ID` to the leader. A `failed` result may be retried. etcd identifies rejections by their
  * text.
  * @param token The caller's auth token, which an etcd leader requires if auth is enabled. Up to 3.5.16, etcd ignores
- *   the token and then refuses every forwarded promotion.
+ *   the token and then rejects every forwarded promotion.
  */
 export async function promoteMember(
   peerUrl: string,
@@ -98,7 +98,7 @@ export async function promoteMember(
   return { type: "failed", message: `member promote: unknown error(${body.trimEnd()})` };
 }
 
-/** The status and the text of each refused promotion. etcd members match these texts. */
+/** The status and the text of each rejected promotion. etcd members match these texts. */
 export const PROMOTE_REFUSALS = {
   idNotFound: [404, CHANGE_REFUSALS.idNotFound],
   notLearner: [412, CHANGE_REFUSALS.notLearner],

@@ -182,7 +182,7 @@ export class SnapshotSender {
       const { format } = transfer;
       const headers = { "Content-Type": "application/octet-stream" };
       outgoing = this.#begin(transfer, "POST", SNAPSHOT_PATHS[format], headers);
-      // The peer may refuse before the body is complete, which stops the transfer.
+      // The peer may reject before the body is complete, which stops the transfer.
       const confirmed = responseOf(outgoing).then((response) => this.#context.checkAccepted(response, to));
       const content = format === "sqlite" ? appendChecksum(body()) : body();
       const sent = Promise.all([finished(outgoing, { readable: false }), writeBody(outgoing, content)]);

@@ -48,11 +48,9 @@ export async function startProxy(
   const file = new ClusterFile(folder);
   const peerUrls = await knownPeers(config, file, findPeers, logger);
   const dialTimeoutMs = config.proxyDialTimeoutMs;
-  const [front, memberTls, peerTls] = [
-    await openTlsSide("client", config, logger, { autoTlsFolder: join(folder, "clientCerts") }),
-    await openMemberTls(config, logger),
-    await openPeerTls(config, logger),
-  ];
+  const front = await openTlsSide("client", config, logger, { autoTlsFolder: join(folder, "clientCerts") });
+  const memberTls = await openMemberTls(config, logger);
+  const peerTls = await openPeerTls(config, logger);
   const isReadonly = config.proxy === "readonly";
   const endpoints = await Endpoints.open({
     fetchUrls: createMemberList({ peerUrls, file, tls: peerTls, dialTimeoutMs, logger }),

@@ -115,7 +115,7 @@ interface FoundDatabase {
   readonly isUnused?: boolean;
 }
 
-/** Runs before an import, so that etcd can still use a refused directory. @throws EnvironmentError log_gone, backend_behind */
+/** Runs before an import, so that etcd can still use a rejected directory. @throws EnvironmentError log_gone, backend_behind */
 function checkAgainstLog(
   folder: string,
   { path, consistentIndex, isUnused = false }: FoundDatabase,

@@ -25,7 +25,8 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   const end = size - HASH_BYTES;
   for await (const chunk of createReadStream(path, { end: end - 1 })) hash.update(chunk as Uint8Array);
   for await (const chunk of createReadStream(path, { start: end })) expected.push(chunk as Uint8Array);
-  const [given, actual] = [Buffer.concat(expected).toString("hex"), hash.digest("hex")];
+  const given = Buffer.concat(expected).toString("hex");
+  const actual = hash.digest("hex");
   if (given === actual) return;
   throw new RefusedError(
     "snapshot_hash",

@@ -36,7 +36,7 @@ export class WriterHost {
 
   /** A chunk's buffer belongs to the writer afterwards. */
   send(command: WriterCommand): void {
-    // A failed writer keeps refusing commands, because a new one would write after the lost transaction.
+    // A failed writer keeps rejecting commands, because a new one would write after the lost transaction.
     const mayStart =
       this.#worker === undefined && !this.#isInTransaction && this.#inline.failure === undefined;
     if (mayStart && !this.#staysInline(command) && !isUpgraded()) this.#startThread();
@@ -90,7 +90,8 @@ export class WriterHost {
       const commands = this.#unconfirmed;
       // A running writer throws only on our own bugs, which must stop the process.
       if (commands === undefined) throw error;
-      [this.#worker, this.#unconfirmed] = [undefined, undefined];
+      this.#worker = undefined;
+      this.#unconfirmed = undefined;
       for (const command of commands) this.#handleInline(command, messageOf(error));
     });
   }

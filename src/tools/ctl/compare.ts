@@ -43,7 +43,8 @@ const TARGETS: Readonly<Record<string, Target>> = {
 /** @throws Failure */
 export function readCompare(line: string): Compare {
   const [whole, name = "", key = "", operator = "", text = ""] = COMPARISON.exec(line) ?? [];
-  const [keyText, valueText] = [unquoted(key), unquoted(text)];
+  const keyText = unquoted(key);
+  const valueText = unquoted(text);
   if (whole === undefined || keyText === undefined || valueText === undefined)
     throw malformed(line, 'write a comparison as value("KEY") = "TEXT"');
   const target = Object.hasOwn(TARGETS, name) ? TARGETS[name] : undefined;

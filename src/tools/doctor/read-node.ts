@@ -53,7 +53,8 @@ export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettin
   const logger = warningsTo((message, fields) => findings.push(...judgeWarning(launch, message, fields)));
   const readFile = (path: string): string => {
     findings.push(...judgeOverridden(launch, path));
-    const [text, local] = [site.embedded?.get(path), site.localPath(path)];
+    const text = site.embedded?.get(path);
+    const local = site.localPath(path);
     if (text !== undefined) return text;
     if (local !== undefined) return readConfigFile(local);
     throw new RefusedError(

@@ -33,7 +33,8 @@ function electionOf(
   now: readonly ProcessStatus[],
   founders: ReadonlySet<string>,
 ): readonly string[] {
-  const [old, leader] = [leaderAmong(before), leaderAmong(now)];
+  const old = leaderAmong(before);
+  const leader = leaderAmong(now);
   if (leader !== undefined) {
     const isNew = leader.name !== old?.name || leader.term !== old.term;
     return isNew ? [`Leader: ${leader.name} (term ${leader.term})`] : [];

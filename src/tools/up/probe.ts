@@ -39,7 +39,7 @@ export async function probeMember(url: string): Promise<ProcessState | undefined
   };
 }
 
-/** A linearizable read succeeds only on a member that has a quorum and has caught up. Authentication may refuse it. */
+/** A linearizable read succeeds only on a member that has a quorum and has caught up. Authentication may reject it. */
 export async function probeRead(url: string): Promise<true | undefined> {
   const read = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
   return (await answerOf(url, read, [200, 400, 401, 403])) && true;

@@ -232,7 +232,8 @@ export class HttpClient {
   /** @returns the first response that is not a redirect, or the redirect that exceeds the limit. */
   async #followRedirects(first: URL, original: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
     const seen = new Set([first.href]);
-    let [url, request] = [first, original];
+    let url = first;
+    let request = original;
     for (;;) {
       const response = await this.#send(url, request, attempt);
       const { statusCode } = response;

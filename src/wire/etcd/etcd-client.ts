@@ -55,7 +55,8 @@ export class EtcdClient {
   /** Reads `/metrics` of the member in use. @throws EnvironmentError peer_unreachable */
   async metricsPage(timeoutMs: number): Promise<string> {
     const url = this.endpoint ?? "";
-    const [target, source] = [dialTarget(url), this.#tls];
+    const target = dialTarget(url);
+    const source = this.#tls;
     const tls = source && target && (() => source.options(target));
     return (await requestMember(url, { method: "GET", path: "/metrics" }, { tls, timeoutMs })).body;
   }

@@ -84,7 +84,7 @@ export class MemberConnection {
 
   /**
    * Checks the identity, and that the member has a leader, without logging in. Recent releases of etcd deny the status and the member list to a client
-   * without a token, but even the refusal of a watch has a header. @throws RpcError
+   * without a token, but even the rejection of a watch has a header. @throws RpcError
    */
   async prove(): Promise<void> {
     const stream = await this.#grpc.stream(Watch.Watch, {

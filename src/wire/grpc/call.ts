@@ -55,7 +55,7 @@ export class GrpcCall
   #wantsDrain = false;
   #isPaused = false;
   #isDelivering = false;
-  /** Above 0 if the call was refused because its client has too much waiting work. */
+  /** Above 0 if the call was rejected because its client has too much waiting work. */
   #retrySeconds = 0;
   #isEndDelivered = false;
   /** The promise of a unary handler has not settled yet. */

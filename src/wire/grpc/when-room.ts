@@ -22,7 +22,7 @@ export const NO_ROOM: RpcError = new RpcError(
 
 /**
  * Reserves `size()` bytes and runs `work`. The size is taken again after a wait, because it may have grown.
- * @param requestBytes The size of a request that has changed nothing yet. Only such a call may be refused.
+ * @param requestBytes The size of a request that has changed nothing yet. Only such a call may be rejected.
  * @throws RpcError resourceExhausted, or the reason of the call's cancellation
  */
 export function whenRoom<T>(

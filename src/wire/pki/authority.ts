@@ -51,7 +51,7 @@ export const authorityFiles = (folder: string) => ({
 export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
   const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
-  // Check all files first, so that a refusal does not leave half a CA behind.
+  // Check all files first, so that a rejection does not leave half a CA behind.
   refuseExisting(certFile, "keep using this CA, or choose another --dir for a new one");
   for (const file of [keyFile, ...revocationFiles({ crlFile })])
     refuseExisting(file, "remove it if its CA is no longer in use, or choose another --dir");

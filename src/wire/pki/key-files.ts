@@ -30,7 +30,8 @@ export function refuseExisting(path: string, advice: string, cause?: unknown): v
 /** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError certificate_unwritable */
 export function replaceFile(path: string, content: string | Uint8Array): void {
   writePrivateFile(path, content, (temporary) => {
-    const [{ uid, gid, mode }, created] = [statSync(path), statSync(temporary)];
+    const { uid, gid, mode } = statSync(path);
+    const created = statSync(temporary);
     if (created.uid !== uid || created.gid !== gid) chownSync(temporary, uid, gid);
     chmodSync(temporary, mode);
   });

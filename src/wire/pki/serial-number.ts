@@ -4,7 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 
-const [RANDOM_BYTES, RENEWALS_BYTES] = [12, 4];
+const RANDOM_BYTES = 12;
+const RENEWALS_BYTES = 4;
 const HEX_DIGITS = 2 * (RANDOM_BYTES + RENEWALS_BYTES);
 /** A higher counter means that another tool chose the serial number. */
 const RENEWALS_MAX = 10_000;

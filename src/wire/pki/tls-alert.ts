@@ -55,7 +55,8 @@ export function firstAlert(suiteName: string, secret: Buffer, alert: Alert): Buf
   const content = Buffer.of(FATAL, alert, RECORD_TYPE.alert);
   const header = Buffer.of(RECORD_TYPE.applicationData, 3, 3, 0, content.length + TAG_BYTES);
   // The first record has sequence number 0, so its nonce is the plain IV.
-  const [key, iv] = [expand(suite, secret, "key", suite.keyBytes), expand(suite, secret, "iv", NONCE_BYTES)];
+  const key = expand(suite, secret, "key", suite.keyBytes);
+  const iv = expand(suite, secret, "iv", NONCE_BYTES);
   const cipher = createCipheriv(suite.cipher as CipherGCMTypes, key, iv, { authTagLength: TAG_BYTES });
   cipher.setAAD(header, { plaintextLength: content.length });
   return Buffer.concat([header, cipher.update(content), cipher.final(), cipher.getAuthTag()]);

@@ -170,7 +170,8 @@ class FirstRequest {
         throw new ConnectionError(ErrorCode.frameSizeError, "a frame is too long");
       const end = this.#at + FRAME_HEAD_BYTES + length;
       if (end > seen.length) return;
-      const [type, flags] = [seen[this.#at + 3] ?? 0, seen[this.#at + 4] ?? 0];
+      const type = seen[this.#at + 3] ?? 0;
+      const flags = seen[this.#at + 4] ?? 0;
       const streamId = seen.readUInt32BE(this.#at + 5) & 0x7fff_ffff;
       const payload = seen.subarray(this.#at + FRAME_HEAD_BYTES, end);
       if (type === FrameType.settings && (flags & FrameFlag.ack) !== 0 && isSettingsSent)

@@ -16,8 +16,10 @@ import {
 } from "./messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "./protection.ts";
 
-/** A message with more members, URLs per member, or characters in a name or URL is refused. */
-const [MEMBERS_MAX, URLS_MAX, TEXT_LENGTH_MAX] = [256, 16, 300];
+/** A message with more members, URLs per member, or characters in a name or URL is rejected. */
+const MEMBERS_MAX = 256;
+const URLS_MAX = 16;
+const TEXT_LENGTH_MAX = 300;
 /** The last time that a Date can hold. */
 const TIME_MAX = 8.64e15;
 const QUOTED_LENGTH_MAX = 80;

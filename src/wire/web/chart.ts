@@ -3,7 +3,8 @@ import { html } from "hono/html";
 import type { Markup } from "./page.ts";
 
 /** The size of a chart in SVG units. The page scales it. */
-const [WIDTH, HEIGHT] = [120, 40];
+const WIDTH = 120;
+const HEIGHT = 40;
 
 export interface Chart {
   readonly name: string;

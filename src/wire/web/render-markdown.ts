@@ -21,15 +21,18 @@ export async function renderMarkdown(
   const marked = new Marked({
     renderer: {
       heading(token) {
-        const [id, tag] = [parts.get(token)?.id ?? "", `h${token.depth}`];
+        const id = parts.get(token)?.id ?? "";
+        const tag = `h${token.depth}`;
         return `<${tag} id="${id}"><a href="#${id}">${this.parser.parseInline(token.tokens)}</a></${tag}>\n`;
       },
       link(token) {
-        const [url, text] = [urlOf(token.href), this.parser.parseInline(token.tokens)];
+        const url = urlOf(token.href);
+        const text = this.parser.parseInline(token.tokens);
         return url === undefined ? text : `<a href="${escapeHtml(url)}">${text}</a>`;
       },
       image({ href, text }) {
-        const [url, alt] = [urlOf(href), escapeHtml(text)];
+        const url = urlOf(href);
+        const alt = escapeHtml(text);
         return url === undefined ? alt : `<img src="${escapeHtml(url)}" alt="${alt}">`;
       },
       blockquote(token) {

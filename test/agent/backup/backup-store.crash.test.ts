@@ -93,7 +93,8 @@ test.for([1, 2])(
     };
     for (let round = 0; round < 20; round++) {
       const destination = new MemoryDestination();
-      const [put, remove] = [destination.put.bind(destination), destination.remove.bind(destination)];
+      const put = destination.put.bind(destination);
+      const remove = destination.remove.bind(destination);
       destination.put = (name, content) => put(name, content).then(pause);
       destination.remove = (name) => pause().then(() => remove(name));
       const store = new BackupStore(destination, FORMAT);

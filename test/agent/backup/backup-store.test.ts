@@ -70,10 +70,13 @@ test("a destination's error reaches a terminal without its escape sequences", as
 
 test("fetching skips a truncated backup, and an old backup under a newer name", async () => {
   const { files, store, save } = open();
-  const [first, second, third] = [await save(info(1)), await save(info(2)), await save(info(3))];
+  const first = await save(info(1));
+  const second = await save(info(2));
+  const third = await save(info(3));
   files.set(third, files.get(third)?.subarray(0, -1) ?? Buffer.of());
   files.set(second, files.get(first) ?? Buffer.of());
-  const [file, problems] = [join(temporaryFolder(), "snapshot.db"), [] as string[]];
+  const file = join(temporaryFolder(), "snapshot.db");
+  const problems = [] as string[];
   expect(await store.fetch(await store.list(), file, (text) => problems.push(text))).toMatchObject(info(1));
   expect(readFileSync(file, "utf8")).toBe("secret data 1");
   expect(problems).toEqual(
@@ -83,8 +86,10 @@ test("fetching skips a truncated backup, and an old backup under a newer name", 
 
 test("fetching leaves no file if the destination fails, or has no intact backup", async () => {
   const { files, store, save } = open();
-  const [first, second] = [await save(info(1)), await save(info(2))];
-  const [listed, folder] = [await store.list(), temporaryFolder()];
+  const first = await save(info(1));
+  const second = await save(info(2));
+  const listed = await store.list();
+  const folder = temporaryFolder();
   const fetch = (): Promise<unknown> => store.fetch(listed, join(folder, "snapshot.db"), () => undefined);
   files.delete(second);
   await expect(fetch()).rejects.toMatchObject({ code: "backup_failed" });

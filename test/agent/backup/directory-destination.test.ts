@@ -14,7 +14,8 @@ test("a directory shows a backup only when it is complete, and keeps nothing of 
 
 test("a directory loses the unfinished backup of a killed process, but no other file", async () => {
   const folder = temporaryFolder();
-  const [abandoned, growing] = ["tmpAAAAAAAA-cluster-1.backup", "tmpBBBBBBBB-cluster-2.backup"];
+  const abandoned = "tmpAAAAAAAA-cluster-1.backup";
+  const growing = "tmpBBBBBBBB-cluster-2.backup";
   const foreign = ["tmpCCCCCCCC-notes.db", "cluster-0.backup"];
   for (const name of [abandoned, growing, ...foreign]) writeFileSync(join(folder, name), "");
   for (const name of [abandoned, ...foreign]) utimesSync(join(folder, name), 1, 1);

@@ -6,7 +6,8 @@ import { bytesOf } from "./memory-destination.ts";
 const KEY = Buffer.alloc(32, 7);
 const SEGMENT = 1024 * 1024;
 /** The plain bytes that fill the first segment, and each later one. */
-const [FIRST, LATER] = [SEGMENT - 56, SEGMENT - 16];
+const FIRST = SEGMENT - 56;
+const LATER = SEGMENT - 16;
 
 test.for([
   [0, 1],
@@ -30,7 +31,8 @@ test("decryption rejects missing, repeated, reordered and foreign segments, and 
     const at = (index: number): Buffer => sealed.subarray(index * SEGMENT, (index + 1) * SEGMENT);
     return { a: at(0), b: at(1), c: at(2), d: at(3) };
   };
-  const [{ a, b, c, d }, other] = [await split(), await split()];
+  const { a, b, c, d } = await split();
+  const other = await split();
   const streams = [[], [a.subarray(0, 40)], [a], [a, b, c], [a, c, d], [a, c, b, d], [a, b, c, d, d]];
   for (const opened of [
     ...[...streams, [a, other.b, c, d], [a, b, c, d, Buffer.of(0)]].map((each) => decrypt(KEY, "name", each)),

@@ -16,7 +16,7 @@ test.for<[string, Record<string, string>, string[]]>([
   ["plain HTTP", {}, []],
   ["only the system's CAs", {}, [HTTPS]],
   ["self-signed peers", {}, [HTTPS, "--peer-auto-tls", "--peer-trusted-ca-file=ca"]],
-])("a password is refused with %s", ([, environment, flags]) => {
+])("a password is rejected with %s", ([, environment, flags]) => {
   expect(() => access(environment, ...flags)).toThrow(
     /^the password of "root" would go to any machine(?!.*cret)/,
   );

@@ -45,7 +45,8 @@ test("etcd gets no discovery settings, and no flag that shadows a variable", () 
 
 test("join prefers etcd's configuration file to flags, and changes only a copy of it", () => {
   const folder = temporaryFolder();
-  const [file, copy] = [join(folder, "etcd.yaml"), join(folder, "etcd-settings.yaml")];
+  const file = join(folder, "etcd.yaml");
+  const copy = join(folder, "etcd-settings.yaml");
   const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
   writeFileSync(file, `${kept}Initial-Cluster-State: new\ndiscovery: http://old/token\n`);
   const etcd = command("etcd --name a", { ETCD_CONFIG_FILE: file });
@@ -156,8 +157,10 @@ test("an agent's settings survive JSON, even without a quota", () => {
 });
 
 test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
-  const [folder, signed] = [temporaryFolder(), JOIN_URL];
-  const [forced, file] = [{ ETCD_FORCE_NEW_CLUSTER: "true" }, join(folder, "etcd.yaml")];
+  const folder = temporaryFolder();
+  const signed = JOIN_URL;
+  const forced = { ETCD_FORCE_NEW_CLUSTER: "true" };
+  const file = join(folder, "etcd.yaml");
   const plain = { argv: ["etcd"], environment: {} };
   expect(command("etcd --force-new-cluster", {}, signed).forRestart(folder)).toEqual(plain);
   expect(command("etcd", forced, signed).forRestart(folder)).toEqual(plain);

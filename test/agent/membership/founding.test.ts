@@ -6,7 +6,8 @@ import type { Envelope } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { openReader } from "./open-reader.ts";
 
-const [MINUTE, DAY] = [60_000, 86_400_000];
+const MINUTE = 60_000;
+const DAY = 86_400_000;
 const OWN_NONCE = "a".repeat(32);
 const key = new TokenKey();
 const start = Date.now();

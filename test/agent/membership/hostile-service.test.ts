@@ -77,7 +77,9 @@ test.for([
 );
 
 test("a stranger with the URL can neither replace a founder's registration, send the first report, resize nor delete", async () => {
-  const [server, key, stranger] = [await serve(), new TokenKey(), new TokenKey()];
+  const server = await serve();
+  const key = new TokenKey();
+  const stranger = new TokenKey();
   const token = tokenAt(server, key);
   await create(token, 2);
   const registration = {
@@ -122,7 +124,9 @@ test("a stranger with the URL can neither replace a founder's registration, send
 });
 
 test("after the founding window, a restored registry lets no machine found a cluster, and the next report repairs it", async () => {
-  const [current, restored, key] = [await serve(), await serve(), new TokenKey()];
+  const current = await serve();
+  const restored = await serve();
+  const key = new TokenKey();
   const members = [{ ...FOUNDER, id: "1", clientUrls: [], isLearner: false }];
   const reporter = {
     readCluster: () => Promise.resolve({ clusterId: "c1", members, isLeader: true }),

@@ -9,7 +9,8 @@ async function movesWith(
   changes: (second: number) => Partial<Leadership>,
   code: "unhealthy" | "unavailable" = "unhealthy",
 ): Promise<string[]> {
-  let [second, leaderId] = [0, 1n];
+  let second = 0;
+  let leaderId = 1n;
   const moves: string[] = [];
   const stuck = new StuckLeader(() => second * 1000);
   const moveTo = (id: bigint): Promise<number> => Promise.resolve(moves.push(`${second}:${(leaderId = id)}`));

@@ -85,8 +85,9 @@ test.for<[string, Partial<Newcomer>, Liveness[], string]>([
   expect(outcome(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
 });
 
-test("a vacancy is filled first, unless the cluster refuses that or has no learners", () => {
-  const [self, seen] = [newcomer({ size: 5 }), observation([DEAD, ALIVE, ALIVE, ALIVE])];
+test("a vacancy is filled first, unless the cluster rejects that or has no learners", () => {
+  const self = newcomer({ size: 5 });
+  const seen = observation([DEAD, ALIVE, ALIVE, ALIVE]);
   expect(outcome(self, seen)).toBe("add");
   expect(outcome(self, seen, true)).toBe("remove m0");
   expect(outcome(self, { ...seen, hasLearners: false })).toBe("remove m0");

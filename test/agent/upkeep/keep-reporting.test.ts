@@ -146,7 +146,8 @@ test("a deleted token stays deleted after the service has forgotten it and the m
   const { token } = before;
   token.failure = new RefusedError("token_retired", "deleted");
   await before.pass(20);
-  [token.failure, token.report] = [undefined, undefined];
+  token.failure = undefined;
+  token.report = undefined;
   const member = await start(true, token, directory);
   const { pass } = member;
   await Promise.all([before.pass(120), pass(120)]);

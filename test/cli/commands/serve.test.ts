@@ -1,4 +1,4 @@
-/** `quorate serve` as a person runs it: what it prints, how it starts, refuses and stops. */
+/** `quorate serve` as a person runs it: what it prints, how it starts, rejects and stops. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -160,7 +160,7 @@ test.each([
   expect(outcome.stderr).toContain(sentence);
 });
 
-test("an invalid registry file is refused in one line", async () => {
+test("an invalid registry file is rejected in one line", async () => {
   const data = folder();
   writeFileSync(
     join(data, "registry.db"),

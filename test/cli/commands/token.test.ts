@@ -22,7 +22,7 @@ const rowOf = (problem: string): string => {
   return listText([token as TokenSummary], 0).split("\n")[1] ?? "";
 };
 
-test("the token list shows the cause of a refusal without its remedy, and cuts a long cause", () => {
+test("the token list shows the cause of a rejection without its remedy, and cuts a long cause", () => {
   const cause = 'refused 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
   expect(rowOf(cause).endsWith(cause)).toBe(true);
   expect(rowOf("x".repeat(1000))).toMatch(/ x{100}…$/);

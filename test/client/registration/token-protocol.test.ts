@@ -143,7 +143,8 @@ describe("--discovery-proxy", () => {
   }
 
   test("sends absolute URLs and credentials, needs no scheme, and keeps the password out of the log", async () => {
-    const [service, proxy] = [await startTokenService(1), await startProxy()];
+    const service = await startTokenService(1);
+    const proxy = await startProxy();
     const { cluster, lines } = await register(service.tokenUrl, "a", `http://me:secret@${proxy.at}`);
     expect(cluster.text).toBe("a=http://a:2380");
     const basic = `Basic ${Buffer.from("me:secret").toString("base64")}`;

@@ -14,12 +14,15 @@ import { openServer } from "../http/socket.ts";
 import { HOUR_MS } from "../support/make.ts";
 import { FaceClient } from "../v3/client.ts";
 
-const [TEAM, ADMIN, OTHER] = ["team-secret-0123456789", "admin-secret-0123456789", "other-secret-0123456789"];
+const TEAM = "team-secret-0123456789";
+const ADMIN = "admin-secret-0123456789";
+const OTHER = "other-secret-0123456789";
 const CUSTOM = "/v2/keys/discovery/hidden-name";
 
 async function open() {
   const folder = temporaryFolder();
-  const [newKeyFile, adminKeyFile] = [join(folder, "new"), join(folder, "admin")];
+  const newKeyFile = join(folder, "new");
+  const adminKeyFile = join(folder, "admin");
   writeFileSync(newKeyFile, `# teams\r\nteam-a ${TEAM} # since May\r\n`);
   writeFileSync(adminKeyFile, `ops ${ADMIN}`);
   const server = await openServer({
@@ -103,7 +106,8 @@ test.each([
 
 test("only the owner or an admin can delete, and only the owner key's hash is stored", async () => {
   const { create, register, status, discovery } = await open();
-  const [{ path, owner }, other] = [await create(), await create()];
+  const { path, owner } = await create();
+  const other = await create();
   await register(path, "a", 1);
   expect(JSON.stringify(await discovery.find(path.slice(1) as Token))).not.toContain(owner);
   for (const target of [`${path}/a1`, path]) {
@@ -267,7 +271,7 @@ test("the admin API rejects bad parameters with 400, and never answers 5xx", asy
   );
 });
 
-test("a refused request cannot write its whole body to the log", async () => {
+test("a rejected request cannot write its whole body to the log", async () => {
   const { status, logged } = await open();
   expect(await status("POST", `/new?domain=${"z".repeat(10_000)}`, TEAM)).toBe(400);
   expect(logged.find((line) => line.includes("token refused"))?.length).toBeLessThan(2000);
@@ -280,7 +284,8 @@ test.each([
   "guessing an admin key with %s %s/TOKEN is slowed, but an owner key still works",
   async (method, folder) => {
     const { create, status, send } = await open();
-    const [{ path }, other] = [await create(), await create()];
+    const { path } = await create();
+    const other = await create();
     vi.useFakeTimers({ toFake: ["performance"] });
     onTestFinished(() => void vi.useRealTimers());
     const guesses = await Promise.all(Array.from({ length: 7 }, () => status(method, folder + path, OTHER)));

@@ -57,7 +57,8 @@ describe("a cached answer", () => {
 describe("invalidating a scope", () => {
   test("drops the answers of its scope and no others", () => {
     const cache = new AnswerCache(createScopes(1));
-    const [mine, other] = [cache.scopeOf("mine"), cache.scopeOf("other")];
+    const mine = cache.scopeOf("mine");
+    const other = cache.scopeOf("other");
     const kept = keep(cache, asked("b"), other);
     keep(cache, asked("a"), mine);
     const still = keep(cache, asked("c"));

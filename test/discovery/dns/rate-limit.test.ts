@@ -63,14 +63,16 @@ test("setting the clock back does not lock a network out", () => {
 
 test("threads that share a table share a network's limit", () => {
   const table = createRateTable(1);
-  const [one, other] = [new ResponseRateLimiter(4, table), new ResponseRateLimiter(4, table)];
+  const one = new ResponseRateLimiter(4, table);
+  const other = new ResponseRateLimiter(4, table);
   expect(allowed(one, "192.0.2.1", 3, 0) + allowed(other, "192.0.2.2", 3, 0)).toBe(4);
 });
 
 test("a flood gets only 5,000 truncated replies a second, and other networks still get their answers", () => {
   vi.useFakeTimers({ toFake: ["performance", "Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  const [query, answer] = [encode({ questions: [{ type: "NS", name: "a.test" }] }), Buffer.from("answer")];
+  const query = encode({ questions: [{ type: "NS", name: "a.test" }] });
+  const answer = Buffer.from("answer");
   const handle = rateLimited(() => answer, { perSecond: 1, table: createRateTable(1) }, createStats());
   const replies = () => Array.from({ length: 1000 }, () => handle(query, "10.0.0.1")).filter(Boolean).length;
   expect(replies()).toBe(1 + 500);

@@ -287,7 +287,8 @@ test("unread replies count against the slow-client budget", async () => {
 
 test("a pipelining client gets only a few slow answers in each turn of the event loop", async () => {
   stopClock();
-  let [inThisTurn, most] = [0, 0];
+  let inThisTurn = 0;
+  let most = 0;
   const server = await serve(() => {
     if (inThisTurn++ === 0)
       setImmediate(() => {

@@ -119,7 +119,8 @@ test("a watch beyond the client limit ends with UNAVAILABLE", async () => {
     key: utf8(`${folder}/members`),
     rangeEnd: utf8(`${folder}/membert`),
   });
-  const [first, second] = [client.watch(), client.watch()];
+  const first = client.watch();
+  const second = client.watch();
   first.send({ createRequest });
   expect(await first.next()).toMatchObject({ created: true });
   second.send({ createRequest });

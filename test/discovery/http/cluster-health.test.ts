@@ -98,7 +98,9 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   const { cluster, counts, console, json, pass, clock } = await open();
   const names = async (query = "") =>
     [...(await console(`list${query}`)).matchAll(/token\?id=\w+">([^<]+)/g)].map(([, name]) => name).join();
-  const [old, sick, young] = [cluster("old"), cluster("sick"), cluster("young")];
+  const old = cluster("old");
+  const sick = cluster("sick");
+  const young = cluster("young");
   for (const each of [old, sick, young]) await each.report().then(() => pass(1000));
   expect([await names(), await names("?filter=attention")]).toEqual(["young,sick,old", ""]);
   pass(REPORT_INTERVAL_MS);

@@ -52,7 +52,7 @@ test.each([
   ["3x", 'the size is "3x"'],
   ["100000000000000000000000", 'the size is "100000000000000000000000"; expected value=N'],
   ["", 'the size is ""'],
-])("the size %j is refused", async (value, words) => {
+])("the size %j is rejected", async (value, words) => {
   const { put } = await openHarness();
   const answer = await refusal(put(`${BASE}/_config/size`, value));
   expect([answer.status, answer.errorCode]).toEqual([400, 209]);

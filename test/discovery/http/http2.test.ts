@@ -360,7 +360,8 @@ describe("the HTTP/2 server", () => {
 
   test("refuses requests beyond the limit for all connections, until one ends", async () => {
     const { port } = await bare({ requestsMax: 2, onRequest: () => undefined });
-    const [one, two] = [await openWire(port), await openWire(port)];
+    const one = await openWire(port);
+    const two = await openWire(port);
     one.socket.write(Buffer.concat([openedWith, get(1, "/"), get(3, "/")]));
     await untilAcknowledged(one);
     two.socket.write(Buffer.concat([openedWith, get(1, "/")]));
@@ -429,7 +430,8 @@ describe("shutdown", () => {
     const slow = slowRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     const path = await harness.newToken();
-    const [idle, busy] = [openClient(harness.url), openClient(harness.url)];
+    const idle = openClient(harness.url);
+    const busy = openClient(harness.url);
     const silent = await harness.connect();
     await idle.ask("GET", "/version");
     const poll = busy.send("GET", `${path}?wait=true&waitIndex=9`);
@@ -483,7 +485,8 @@ describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
   });
 
   test("--client-cert-auth is enforced for HTTP/2", async () => {
-    const [authority, stranger] = [makeAuthority(), makeAuthority()];
+    const authority = makeAuthority();
+    const stranger = makeAuthority();
     const files = authority.issue("server");
     const tls = await openServerTls(
       { files, trustedCaFile: authority.caFile },

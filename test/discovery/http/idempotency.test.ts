@@ -16,7 +16,8 @@ async function open(options: HarnessOptions = {}) {
       headers: { "Idempotency-Key": key, ...bearer(accessKey) },
     });
     const { status, headers } = response;
-    const [replayed, ownerKey] = [headers.get("idempotent-replayed"), headers.get("x-quorate-owner-key")];
+    const replayed = headers.get("idempotent-replayed");
+    const ownerKey = headers.get("x-quorate-owner-key");
     return { status, text: await response.text(), replayed, ownerKey };
   };
   return { ...harness, create };
@@ -64,7 +65,7 @@ test.each(["", "s".repeat(31), "s".repeat(256), `${KEY}, ${KEY}`])("the key %j g
   ]);
 });
 
-test("a refused request does not use up its key", async () => {
+test("a rejected request does not use up its key", async () => {
   const { create } = await open();
   expect((await create("size=0")).status).toBe(400);
   expect(await create()).toMatchObject({ status: 200, replayed: "false" });
@@ -80,7 +81,9 @@ test.each(["expired", "was deleted"])("a key whose token %s gets 410", async (en
 
 test("each name in --new-key has its own idempotency keys, which survive a change of the access key", async () => {
   const newKeyFile = join(temporaryFolder(), "keys");
-  const [old, rotated, other] = ["a".repeat(16), "b".repeat(16), "c".repeat(16)];
+  const old = "a".repeat(16);
+  const rotated = "b".repeat(16);
+  const other = "c".repeat(16);
   writeFileSync(newKeyFile, `team ${old}\nteam ${rotated}\nother ${other}`);
   const { create } = await open({ access: { newKeyFile } });
   const { text } = await create("", KEY, old);

@@ -123,7 +123,7 @@ test("deleting a token ends its long polls with an empty body, and the next requ
   expect(next.cause).toContain("was deleted");
 });
 
-test.each(["x", "-1", "3.5", "", "123456789012345678901"])("the waitIndex %j is refused", async (index) => {
+test.each(["x", "-1", "3.5", "", "123456789012345678901"])("the waitIndex %j is rejected", async (index) => {
   const { app, newToken } = await openHarness();
   const answer = await refusal(app.request(`${await newToken()}?wait=true&waitIndex=${index}`));
   expect(answer).toMatchObject({ status: 400, errorCode: 209 });

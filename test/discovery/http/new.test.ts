@@ -49,7 +49,7 @@ test.each([
   ["member=x", 'member is "x"; expected NAME=URL'],
   ["member==http://10.0.0.1:2380", "expected NAME=URL"],
   ["domain=a.test&domain=b.test", "domain is given 2 times"],
-])("/new?%s is refused with a sentence", async (query, sentence) => {
+])("/new?%s is rejected with a sentence", async (query, sentence) => {
   const { app, discovery } = await openHarness();
   const response = await app.request(`/new?${query}`);
   expect(response.status).toBe(400);

@@ -26,7 +26,7 @@ interface Document {
 const KEY = "a".repeat(16);
 /** Headers of HTTP itself. */
 const USUAL_HEADERS = /^(?:content-type|cache-control|vary|x-content-type-options|www-authenticate)$/;
-/** The service reads these only to refuse them. */
+/** The service reads these only to reject them. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"];
 
 async function open(options: HarnessOptions = {}) {
@@ -47,7 +47,8 @@ async function open(options: HarnessOptions = {}) {
     ajv.validate({ ...schema, components }, body) || ajv.errorsText();
   const spies = (["get", "getAll", "has"] as const).map((name) => vi.spyOn(URLSearchParams.prototype, name));
   onTestFinished(() => void vi.restoreAllMocks());
-  const [succeeded, read] = [new Set<string>(), new Map<string, Set<string>>()];
+  const succeeded = new Set<string>();
+  const read = new Map<string, Set<string>>();
 
   /** @param line A method, and a path of the document with a query. `values` fills the path's parameters. */
   const send = async (
@@ -135,7 +136,7 @@ test("every described operation succeeds as described, and reads exactly its des
     for (const [method, { parameters, requestBody }] of Object.entries(methods)) {
       const name = `${method.toUpperCase()} ${path}`;
       expect(succeeded).toContain(name);
-      // The admin API parses with the tables that describe it, and refuses any other name.
+      // The admin API parses with the tables that describe it, and rejects any other name.
       if (path.startsWith("/admin")) continue;
       const fields = Object.values(requestBody?.content ?? {}).flatMap(({ schema }) =>
         Object.keys(schema.properties ?? {}),
@@ -152,7 +153,7 @@ test("every described operation succeeds as described, and reads exactly its des
     }
 });
 
-test("refused requests get the described errors", async () => {
+test("rejected requests get the described errors", async () => {
   const { send, clock } = await open();
   const unknown = { token: "0".repeat(32), path: "discovery/none", member: "1" };
   const stranger = { headers: bearer("wrong") };

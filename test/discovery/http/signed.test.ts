@@ -22,7 +22,8 @@ import {
 import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
 
 const LONG_AGO_MS = CLOCK_SKEW_MAX_MS + 1;
-const [TEAM, ADMIN] = ["t".repeat(16), "a".repeat(16)];
+const TEAM = "t".repeat(16);
+const ADMIN = "a".repeat(16);
 
 function keyFiles() {
   const folder = temporaryFolder();
@@ -77,7 +78,8 @@ test("a signed token keeps its descriptor and its first registrations exactly as
 test("a newer registration replaces that of the same member, until the token is complete", async () => {
   const { key, post, send, now } = await open();
   await send(descriptor(now, { size: 2 }));
-  const [old, newer] = [key.sign(registration(now, 1)), key.sign(registration(now + 1, 1))];
+  const old = key.sign(registration(now, 1));
+  const newer = key.sign(registration(now + 1, 1));
   await send(old);
   expect((await post(newer)).registrations).toEqual([newer]);
   expect((await post(old)).registrations).toEqual([newer]);
@@ -85,7 +87,7 @@ test("a newer registration replaces that of the same member, until the token is 
   expect((await post(registration(now + 2, 1))).registrations?.[0]).toEqual(newer);
 });
 
-test("a conflicting signed registration is refused, and listed in the status", async () => {
+test("a conflicting signed registration is rejected, and listed in the status", async () => {
   const { post, send, status, now } = await open();
   await send(descriptor(now));
   await send(registration(now, 1));
@@ -126,7 +128,8 @@ test.for([
 
 test("forged, foreign and malformed messages create nothing", async () => {
   const { app, key, path, send, read, now } = await open();
-  const [own, other] = [key.sign(descriptor(now)), new TokenKey().sign(descriptor(now))];
+  const own = key.sign(descriptor(now));
+  const other = new TokenKey().sign(descriptor(now));
   for (const forged of [
     other,
     { ...other, key: own.key },
@@ -175,7 +178,8 @@ test("a current report creates a lost token with its settings, and no descriptor
 
 test("of the tokens that ask for a domain at once, one gets it", async () => {
   const { app, send, now } = await open({ allowedDomains: ["example.com"] });
-  const [a, b] = [new TokenKey(), new TokenKey()];
+  const a = new TokenKey();
+  const b = new TokenKey();
   const ask = (to: TokenKey) => send(descriptor(now, { domain: "example.com" }), { to });
   const answers = await Promise.all([ask(a), ask(a), ask(b), ask(b)]);
   expect(["200,200,403,403", "403,403,200,200"]).toContain(answers.join());
@@ -203,7 +207,8 @@ test("a token claims the domain in its report once that is free, with a current 
 
 test("a deleted token comes back only through a descriptor that is newer than the deletion", async () => {
   const { post, send, read, clock, now } = await open({ tokenTtlMs: 1000 });
-  const [first, deletion] = [descriptor(now + 60_000), { purpose: "deletion", time: now + 60_000 } as const];
+  const first = descriptor(now + 60_000);
+  const deletion = { purpose: "deletion", time: now + 60_000 } as const;
   await send(first);
   expect(await send({ ...deletion, time: now + LONG_AGO_MS })).toBe(400);
   expect(await post(deletion)).toEqual({ status: 200, registrations: [] });

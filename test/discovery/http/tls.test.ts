@@ -40,7 +40,8 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
 
   test("a renewed certificate is used for new connections, and existing connections stay open", async () => {
     const authority = makeAuthority();
-    const [one, two] = [authority.issue("one"), authority.issue("two")];
+    const one = authority.issue("one");
+    const two = authority.issue("two");
     const { tls, lines } = await open(one);
     const harness = await openServer({}, { tls });
     const old = await harness.connect({ ca: readFileSync(authority.caFile) });
@@ -92,7 +93,8 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   });
 
   test("--client-cert-auth accepts only clients with a certificate from the trusted CA", async () => {
-    const [authority, stranger] = [makeAuthority(), makeAuthority()];
+    const authority = makeAuthority();
+    const stranger = makeAuthority();
     const { tls } = await open({ ...authority.issue("server"), trustedCaFile: authority.caFile });
     const harness = await openServer({}, { tls });
     const ask = async (issued: Issued | undefined): Promise<string> => {
@@ -121,7 +123,8 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
 
   test("a certificate and a key that do not match are rejected at the start", async () => {
     const authority = makeAuthority();
-    const [one, two] = [authority.issue("one"), authority.issue("two")];
+    const one = authority.issue("one");
+    const two = authority.issue("two");
     await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(EnvironmentError);
     await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(
       /two\.key: the key does not match the certificate in \S+one\.pem/,

@@ -189,7 +189,7 @@ test.each([
   ["nonsense", 209, 'has no "="'],
   ["m1=ftp://10.0.0.1:2380", 209, "ftp"],
   ["m1=http://10.0.0.1", 209, "10.0.0.1"],
-])("the value %j is refused with errorCode %d", async (value, errorCode, words) => {
+])("the value %j is rejected with errorCode %d", async (value, errorCode, words) => {
   const { newToken, put } = await openHarness();
   const path = await newToken();
   const answer = await refusal(put(`${path}/abc?prevExist=false`, value));

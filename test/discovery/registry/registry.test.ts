@@ -280,7 +280,8 @@ test.for([
 describe("housekeeping", () => {
   test("lists clusters from the millisecond they expire, oldest first, unless they own a domain", async () => {
     const { registry } = await open();
-    const [young, old] = [await mint(registry, {}, NOW + 1), await mint(registry)];
+    const young = await mint(registry, {}, NOW + 1);
+    const old = await mint(registry);
     await mint(registry, { domain: "example.com" });
     const expired = (ms: number, limit: number) =>
       sweep(registry, (due) => due.expired(NOW + HOUR_MS + ms, limit));

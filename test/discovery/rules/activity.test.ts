@@ -117,7 +117,8 @@ test("a damaged record is ignored or yields only numbers", () => {
   const record = fc.record({ hour: field, counts: field, bytes: field, since: field, outages: field });
   fc.assert(
     fc.property(record, (value) => {
-      const [hour, uptime] = [parseHour(JSON.stringify(value)), parseUptime(JSON.stringify(value))];
+      const hour = parseHour(JSON.stringify(value));
+      const uptime = parseUptime(JSON.stringify(value));
       const numbers = [...Object.values(hour?.counts ?? {}), ...(uptime?.outages.flat() ?? [])];
       expect(numbers.filter((it) => typeof it !== "number")).toEqual([]);
     }),

@@ -129,10 +129,8 @@ describe("members declared at creation", () => {
   });
 
   test("are rejected if two share a name or a URL", () => {
-    const [one, two] = [
-      { name: "a", peerUrl: urlOf(1) },
-      { name: "b", peerUrl: urlOf(2) },
-    ];
+    const one = { name: "a", peerUrl: urlOf(1) };
+    const two = { name: "b", peerUrl: urlOf(2) };
     expect(refusalOf(() => newCluster(3, { declared: [one, { ...two, name: "a" }] })).code).toBe(
       "name_taken",
     );

@@ -84,7 +84,8 @@ test("an hour replaces the record from 31 days earlier", async () => {
 test("a failed write is repeated, unless it may have been applied", async () => {
   const { discovery, registry } = await open();
   await discovery.activity.save();
-  const [real, failure] = [registry.changeActivity.bind(registry), new StoreError(UNREACHABLE, "", "down")];
+  const real = registry.changeActivity.bind(registry);
+  const failure = new StoreError(UNREACHABLE, "", "down");
   vi.spyOn(registry, "changeActivity")
     .mockRejectedValueOnce(failure)
     .mockImplementationOnce((name, change) => real(name, change).then(() => Promise.reject(failure)));

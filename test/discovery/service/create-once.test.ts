@@ -12,7 +12,8 @@ const PLAIN = { size: 3, baseUrl: "http://quorate.test" };
 const REQUEST = { ...PLAIN, ...idempotencyOf("k".repeat(32), PLAIN).hashes };
 
 function setUp() {
-  const [folder, clock] = [temporaryFolder(), { now: NOW }];
+  const folder = temporaryFolder();
+  const clock = { now: NOW };
   const now = (): number => clock.now;
   const registries: Registry[] = [];
   const open = async (gcIntervalMs = 0) => {
@@ -74,7 +75,8 @@ test("front ends that race with one idempotency key create one token", async ({ 
 
 test("the creator of a token pays for the hashes of its idempotency key", async () => {
   const discovery = await setUp().open();
-  const [plain, { cluster }] = [await discovery.create(PLAIN), await discovery.createOnce(REQUEST)];
+  const plain = await discovery.create(PLAIN);
+  const { cluster } = await discovery.createOnce(REQUEST);
   const entry = `/quorate/idempotency/${cluster.idempotencyHash}${cluster.token}`;
   const added = JSON.stringify(cluster).length - JSON.stringify(plain).length + entry.length;
   expect(storedBytes(cluster) - storedBytes(plain)).toBeGreaterThanOrEqual(added);

@@ -45,7 +45,8 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
     Array.from({ length: 180 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })),
   );
   const collected = gone(discovery, 180);
-  const [index, creations] = [discovery.index, store.batches.length];
+  const index = discovery.index;
+  const creations = store.batches.length;
   clock.now = NOW + HOUR_MS;
   const changes = await collected;
   const tokens = made.map(({ token }) => token);
@@ -112,7 +113,8 @@ describe("the expiry collector", () => {
 
   test("removes tokens and then tombstones in batches, and yields to the event loop in between", async () => {
     const order: string[] = [];
-    let [left, tombstones] = [70, 60];
+    let left = 70;
+    let tombstones = 60;
     const collector = new ExpiryCollector({
       intervalMs: 0,
       now: () => NOW,
@@ -138,7 +140,8 @@ describe("the expiry collector", () => {
 
   test("logs a disk error, and retries on the next run", async () => {
     const lines: string[] = [];
-    let [left, works] = [1, false];
+    let left = 1;
+    let works = false;
     const collector = new ExpiryCollector({
       intervalMs: 0,
       now: () => NOW,

@@ -13,7 +13,9 @@ beforeEach(({ skip }) => skip(STORE !== "etcd", "only etcd has several front end
 
 /** The watch of `lagging` delivers nothing before `catchUp`. */
 async function openPair() {
-  const [folder, clock, gate] = [temporaryFolder(), { now: NOW }, Promise.withResolvers<void>()];
+  const folder = temporaryFolder();
+  const clock = { now: NOW };
+  const gate = Promise.withResolvers<void>();
   const logged: string[] = [];
   const now = (): number => clock.now;
   const open = async (intercept?: Intercept) => {

@@ -15,7 +15,8 @@ const STACK = /Error: planted.{1,10} at /;
 
 test("a failed assertion fails only its own HTTP or gRPC request", async () => {
   const { app, url, discovery, newToken, logged } = await openServer();
-  const [path, client] = [await newToken(), new FaceClient(url)];
+  const path = await newToken();
+  const client = new FaceClient(url);
   const key = utf8(`/_etcd/registry${path}/_config/size`);
   const find = vi.spyOn(discovery, "find").mockRejectedValue(BUG);
   expect((await app.request(path)).status).toBe(503);
@@ -50,7 +51,8 @@ test.each([0, 1])(
     });
     onTestFinished(() => dns.close());
     const address = { host: "127.0.0.1", port: dns.addresses[0]?.port ?? 0 };
-    const [udp, tcp] = [new UdpClient(address), await TcpClient.open(address)];
+    const udp = new UdpClient(address);
+    const tcp = await TcpClient.open(address);
     onTestFinished(() => {
       udp.close();
       tcp.close();

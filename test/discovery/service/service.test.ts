@@ -509,7 +509,8 @@ describe("a long poll", () => {
 
   test("ends as quiet if it is the oldest of over 2000 on its token, and other tokens are unaffected", async () => {
     const { discovery } = await setUp();
-    const [other, { token }] = [await create(discovery), await create(discovery)];
+    const other = await create(discovery);
+    const { token } = await create(discovery);
     const elsewhere = wait(discovery, other.token);
     const polls = Array.from({ length: 2002 }, () => wait(discovery, token));
     expect(await polls[0]).toMatchObject({ type: "quiet" });
@@ -704,7 +705,8 @@ describe("closing the service", () => {
 test("a change that the store rejects takes only its token's later changes with it", async ({ skip }) => {
   skip(STORE !== "sqlite", SQLITE_BATCHES);
   const first = await setUp();
-  const [a, b] = [(await create(first.discovery)).token, (await create(first.discovery)).token];
+  const a = (await create(first.discovery)).token;
+  const b = (await create(first.discovery)).token;
   await first.discovery.close();
   new Database(join(first.folder, "registry.db"))
     .exec(
@@ -737,7 +739,8 @@ test("a change that the store rejects takes only its token's later changes with 
 test("walking all clusters yields to other requests between pages", async () => {
   const { discovery } = await setUp();
   await Promise.all(Array.from({ length: 250 }, () => create(discovery)));
-  const [other, walk] = [nextTurn("other"), listOf(discovery.all()).then(() => "walk")];
+  const other = nextTurn("other");
+  const walk = listOf(discovery.all()).then(() => "walk");
   expect(await Promise.race([other, walk])).toBe("other");
   await walk;
 });

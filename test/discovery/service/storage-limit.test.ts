@@ -1,4 +1,4 @@
-/** Hostile clients repeat each kind of request that writes, until the service refuses it. */
+/** Hostile clients repeat each kind of request that writes, until the service rejects it. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
@@ -45,7 +45,7 @@ function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = 
   });
 }
 
-/** Creates large and then small tokens until each address is refused. */
+/** Creates large and then small tokens until each address is rejected. */
 async function fill(discovery: Discovery, ...addresses: readonly string[]): Promise<void> {
   for (const bytes of [16_000, 0])
     await Promise.all(
@@ -221,7 +221,8 @@ test.each(Object.entries(ATTACKS))(
     onTestFinished(() => site.stop());
     const { time } = site;
     const start = () => time.run(site.start(undefined, { storageBytesMax: 4 * MIB }));
-    const [a, b] = [await start(), await start()];
+    const a = await start();
+    const b = await start();
     await time.run(a.registry.saveTime(time.now));
     await time.run(a.discovery.createCustom(token, 3));
     let bytes = 0;

@@ -25,7 +25,8 @@ export class HeldStore {
   openIn(folder: string, logger?: Logger): Promise<Registry> {
     const intercept: Intercept = {
       sqlite: (store) => {
-        const [commit, load] = [store.commit.bind(store), store.load.bind(store)];
+        const commit = store.commit.bind(store);
+        const load = store.load.bind(store);
         store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
         store.load = (token) => {
           this.loads.push(keyOfToken(token));
@@ -33,7 +34,8 @@ export class HeldStore {
         };
       },
       etcd: (keyspace) => {
-        const [send, layout] = [keyspace.txn.bind(keyspace), new Layout(`${folder}/`)];
+        const send = keyspace.txn.bind(keyspace);
+        const layout = new Layout(`${folder}/`);
         keyspace.txn = (txn, timeoutMs) => {
           this.loads.push(
             ...txn.success.flatMap((each) =>

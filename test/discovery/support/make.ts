@@ -76,7 +76,7 @@ export function sealed(size: number): Cluster {
   return registered(newCluster(size), ...Array.from({ length: size }, (_node, at) => request(at + 1)));
 }
 
-/** The refusal of what must be refused. */
+/** The refusal of what must be rejected. */
 export function refusalOf(work: () => unknown): RefusedError {
   try {
     work();

@@ -77,7 +77,8 @@ export async function crashDuringCopy<From, To>(
   to: CrashableStore<To>,
 ): Promise<string[]> {
   const history = new RegistryHistory();
-  const [source, target] = [from.create(), to.create()];
+  const source = from.create();
+  const target = to.create();
   const discovery = await history.start(await from.open(source));
   await history.writePast(discovery);
   // This leaves tombstones, and an index that only the registry as a whole remembers.

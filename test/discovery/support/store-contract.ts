@@ -125,7 +125,8 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     });
 
     test("keeps every message of a signed token across restarts", async () => {
-      const [key, caller] = [new TokenKey(), { from: "10.0.0.1" }];
+      const key = new TokenKey();
+      const caller = { from: "10.0.0.1" };
       const messages = [
         descriptor(NOW),
         registration(NOW, 1),
@@ -147,14 +148,17 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     });
 
     test("applies several changes to one cluster in one batch in order", async () => {
-      const [one, two, three] = [newCluster(3), registered(newCluster(3), request(1)), undefined];
+      const one = newCluster(3);
+      const two = registered(newCluster(3), request(1));
+      const three = undefined;
       const last = registered(two, request(2));
       await store.commit([save(one, three), save(two, one), save(last, two)], 4);
       expect(store.load(one.token)).toEqual(last);
     });
 
     test("rolls a failed batch back completely, and accepts the next one", async () => {
-      const [a, b] = [make(1, 2), make(2, 2)];
+      const a = make(1, 2);
+      const b = make(2, 2);
       // Two clusters with one index: no rule makes that, and no store may keep half of it.
       await expect(store.commit([save(a), save(b)], 2)).rejects.toBeInstanceOf(Error);
       expect(store.load(a.token)).toBeUndefined();
@@ -289,7 +293,8 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         domain,
         expiresAt: undefined,
       });
-      const [upper, lower] = [own(1, "example.com"), own(2, "a.b.example.com")];
+      const upper = own(1, "example.com");
+      const lower = own(2, "a.b.example.com");
       await store.commit([save(upper), save(lower)], 3);
       expect(await store.loadByDomain("example.com")).toEqual(upper);
       expect(await store.loadByDomain("a.b.example.com")).toEqual(lower);

@@ -67,7 +67,7 @@ export class FaceClient {
     return this.call("KV/Put", encodePutRequest(request), decodePutResponse);
   }
 
-  /** @returns `CODE text` of what was refused. */
+  /** @returns `CODE text` of what was rejected. */
   async refusal(work: Promise<unknown>): Promise<string> {
     return work.then(
       () => "it was not refused",

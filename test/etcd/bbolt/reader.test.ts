@@ -36,7 +36,7 @@ describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
     });
   });
 
-  test("is either read or refused after a byte is changed or the file is truncated", () => {
+  test("is either read or rejected after a byte is changed or the file is truncated", () => {
     const bytes = golden(version);
     const outcome = (given: Uint8Array): unknown => {
       try {

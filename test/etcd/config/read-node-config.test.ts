@@ -308,7 +308,7 @@ describe("the settings of etcd 3.6 and 3.7", () => {
     ["--compact-hash-check-time=0", "--compact-hash-check-time must be >0"],
     ["--log-format=text", "unknown log format: text"],
     ["--max-learners=-1", "--max-learners must be >=0"],
-  ])("%s is refused", (line, message) => {
+  ])("%s is rejected", (line, message) => {
     expect(() => read(line.split(" "))).toThrow(message);
   });
 });

@@ -27,7 +27,8 @@ test("the data directory lock has one holder at a time, and is free after its re
 });
 
 test("a separate WAL directory is also locked", () => {
-  const [first, second] = [dataDir(), dataDir()];
+  const first = dataDir();
+  const second = dataDir();
   const logs = join(dataDir(), "not/yet/there");
   const lock = lockDataDir(first, join(logs, "wal"));
   expect(() => lockDataDir(second, join(logs, "wal/"))).toThrow(IN_USE);

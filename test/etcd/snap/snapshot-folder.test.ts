@@ -45,7 +45,7 @@ describe.each(["3.4.23", "3.5.16"])("a snapshot of etcd %s", (version) => {
     expect(Buffer.concat(encodeSnapFile(snapshot)).equals(bytes)).toBe(true);
   });
 
-  test("is refused if a bit is flipped or the file is truncated", () => {
+  test("is rejected if a bit is flipped or the file is truncated", () => {
     const changed = Buffer.from(bytes);
     for (let at = 0; at < bytes.length; at += 7) {
       const original = changed[at] ?? 0;

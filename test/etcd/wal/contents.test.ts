@@ -94,7 +94,7 @@ describe("reading the WAL from a snapshot", () => {
   });
 });
 
-describe("an inconsistent WAL is refused", () => {
+describe("an inconsistent WAL is rejected", () => {
   const log = (): string => logOf([save(entriesFrom(1, 3), 1, 3)]);
 
   test.each<[string, () => unknown, string, string]>([
@@ -163,7 +163,7 @@ describe("an inconsistent WAL is refused", () => {
  * say gives most of these away.
  */
 test.each(["3.4.23", "3.5.16"] as const)(
-  "a WAL from etcd %s with any one bit flipped is refused or read unchanged",
+  "a WAL from etcd %s with any one bit flipped is rejected or read unchanged",
   (version) => {
     const bytes = golden(version);
     const padded = new Uint8Array(bytes.length + 5000);

@@ -10,7 +10,7 @@ import { golden, oneSegment, temporaryFolder } from "./support/logs.ts";
 
 interface Read {
   readonly records: readonly WalRecord[];
-  /** Undefined: refused. */
+  /** Undefined: rejected. */
   readonly end: LogEnd | undefined;
   readonly refusal: string;
 }
@@ -84,7 +84,7 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
 });
 
 describe("several segments", () => {
-  test("a torn record is refused if another segment follows", () => {
+  test("a torn record is rejected if another segment follows", () => {
     const directory = temporaryFolder();
     const bytes = golden("3.5.16");
     writeFileSync(`${directory}/0000000000000000-0000000000000000.wal`, bytes.subarray(0, 4000));

@@ -319,7 +319,8 @@ describe("the WAL after a power loss", () => {
         fc.asyncProperty(fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }), async (written) => {
           const disk = after.slice();
           for (const [sector, isWritten] of written.entries()) {
-            const [from, to] = [sector * 512, Math.min((sector + 1) * 512, disk.length)];
+            const from = sector * 512;
+            const to = Math.min((sector + 1) * 512, disk.length);
             if (!isWritten && from < disk.length) disk.set(before.subarray(from, to), from);
           }
           const directory = oneSegment(disk);
@@ -360,7 +361,7 @@ describe("the WAL after a power loss", () => {
     expect(lines).toEqual([]);
   });
 
-  test("is refused and left unchanged if durable data is corrupt", async () => {
+  test("is rejected and left unchanged if durable data is corrupt", async () => {
     const [, after] = await beforeAndAfter(300);
     after[400] = (after[400] ?? 0) ^ 1;
     const directory = oneSegment(after);

@@ -17,13 +17,11 @@ const FAILED = /\{.*cannot obtain a certificate.*\}/;
 
 /** Prepares the ports and the directory's certificate of a CA, and the command of a service that uses it. */
 async function prepare(lab: Lab, caHost = "localhost") {
-  const [acme, management, secure, plain, local] = [
-    await freePort(),
-    await freePort(),
-    await freePort(),
-    await freePort(),
-    await freePort(),
-  ];
+  const acme = await freePort();
+  const management = await freePort();
+  const secure = await freePort();
+  const plain = await freePort();
+  const local = await freePort();
   const authority = await makeAuthority(lab);
   const { cert, key } = await authority.issue("ca-server", ["DNS:localhost", `DNS:${caHost}`]);
   const url = `https://localhost:${secure}`;
@@ -81,7 +79,8 @@ test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a re
   await service.says(OBTAINED);
 
   const newToken = () => site.curl("--cacert", site.root, `${site.url}/new?size=1`);
-  const [first, second] = [await newToken(), await newToken()];
+  const first = await newToken();
+  const second = await newToken();
   const env = { SSL_CERT_FILE: site.root };
   const grpc = [`--discovery-token=${second.slice(-32)}`, "--discovery-insecure-transport=false"];
   const plain = await startMember(lab, v2, {

@@ -21,7 +21,8 @@ import { underJoin } from "./under-join.ts";
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
   const [, { etcd, version }] = openLab(context, found);
   const dataDir = temporaryFolder();
-  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const peer = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${await freePort()}`;
   const urls = `--listen-peer-urls=${peer} --initial-advertise-peer-urls=${peer} --listen-client-urls=${client} --advertise-client-urls=${client}`;
   const trial = (flag: string, environment = {}): ReturnType<typeof tryEtcd> => {
     const argv = [etcd, `--data-dir=${dataDir}`, ...urls.split(" "), flag];
@@ -81,7 +82,7 @@ test("a survey sees a learner that started on another cluster's database, and an
   );
 });
 
-test("a member with another cluster's data refuses an open token that nobody has used", async (context) => {
+test("a member with another cluster's data rejects an open token that nobody has used", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
   const wrapped = underJoin(etcd, await service.newToken("size=3"));

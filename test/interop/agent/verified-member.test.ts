@@ -57,7 +57,8 @@ function viewAt(peerUrl = ""): Promise<RemoteCluster> {
 }
 
 async function stranger(id: bigint): Promise<Member> {
-  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const peer = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${await freePort()}`;
   return { id, name: "fake", peerUrls: [peer], clientUrls: [client], isLearner: false };
 }
 
@@ -67,7 +68,7 @@ async function enableAuth(lab: Lab, etcd: EtcdBinaries, url = "", ...flags: stri
   await etcdctl(lab, etcd, [url], "3", ...flags, "auth", "enable");
 }
 
-test("a removal that a fake member provokes and refuses is not repeated at the real cluster", async (context) => {
+test("a removal that a fake member provokes and rejects is not repeated at the real cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const real = await Cluster.found(lab, [etcd, etcd, etcd], { flags: FLAGS });
   const peerUrls = real.members.map(({ peerUrl }) => peerUrl);

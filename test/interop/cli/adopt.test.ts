@@ -51,7 +51,8 @@ function startReporter(lab: Lab, joinUrl: string, clientUrl: string) {
     tokenService(url, NO_TLS),
     must(key, () => "not signed"),
   );
-  const [member, stop] = [new MemberConnection(clientUrl, {}), new AbortController()];
+  const member = new MemberConnection(clientUrl, {});
+  const stop = new AbortController();
   const lines: string[] = [];
   const memory = reportMemory(token.key.token);
   const running = keepReporting(
@@ -215,7 +216,8 @@ test("adopt works over TLS, and moves its token to a restored cluster only with 
       })
     ).output;
 
-  const [snapshot, dataDir] = [join(lab.dir, "snapshot.db"), join(lab.dir, "restored")];
+  const snapshot = join(lab.dir, "snapshot.db");
+  const dataDir = join(lab.dir, "restored");
   await lab.ok(etcd.etcdctl, ["--endpoints", founder.clientUrl, "snapshot", "save", snapshot], { env });
   await lab.ok(etcd.etcdctl, ["snapshot", "restore", snapshot, "--data-dir", dataDir]);
   const restored = await startMember(lab, etcd, { name: "new", dataDir, flags: [] });

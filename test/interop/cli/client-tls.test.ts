@@ -59,7 +59,8 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--signed=${kind === "signed"}`,
       ...files,
     );
-    const [peer, served] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+    const peer = `http://127.0.0.1:${await freePort()}`;
+    const served = `http://127.0.0.1:${await freePort()}`;
     const urls = [
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,

@@ -40,8 +40,10 @@ async function startByDiscover(
   name: string,
   tokenUrl: string,
 ): Promise<Member> {
-  const [clientPort, peerPort] = [await freePort(), await freePort()];
-  const [clientUrl, peerUrl] = [`http://127.0.0.1:${clientPort}`, `http://127.0.0.1:${peerPort}`];
+  const clientPort = await freePort();
+  const peerPort = await freePort();
+  const clientUrl = `http://127.0.0.1:${clientPort}`;
+  const peerUrl = `http://127.0.0.1:${peerPort}`;
   const dataDir = join(lab.dir, `${name}-${peerPort}`);
   const env = {
     ETCD: etcd.etcd,

@@ -36,7 +36,8 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const { url, key } = requireJoinUrl(joinUrl);
   const previous = new TokenKey();
   const secrets = new RegExp(`${key.reveal()}|${previous.reveal()}`);
-  const [secretFile, configFile] = [join(lab.dir, "secret"), join(lab.dir, "etcd.yaml")];
+  const secretFile = join(lab.dir, "secret");
+  const configFile = join(lab.dir, "etcd.yaml");
   const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command, hasAgent: true });
   const listed = (names: string): Promise<true> =>
     eventually(`the report lists ${names}`, async () => {
@@ -48,7 +49,8 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
 
   // Each machine gets the secret in another way, and logs all that it can.
   const flags = ["--log-level=debug"];
-  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const peer = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${await freePort()}`;
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(configFile, `name: a\ndiscovery: ${joinUrl}\n${urls}`);
   writeFileSync(secretFile, `${joinUrl}\n`);

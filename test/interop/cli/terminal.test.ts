@@ -34,7 +34,8 @@ function onTerminal(lab: Lab, name: string, args: string, env: Record<string, st
 }
 
 async function memberFlags(name: string): Promise<string> {
-  const [peer, client] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const peer = `http://127.0.0.1:${await freePort()}`;
+  const client = `http://127.0.0.1:${await freePort()}`;
   const peers = `--listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer}`;
   return `--name ${name} ${peers} --listen-client-urls ${client} --advertise-client-urls ${client}`;
 }

@@ -39,7 +39,8 @@ async function runFor(caller: string): Promise<number> {
   // Skip the shell and its script.
   const argv = wordsIn(`${caller}/cmdline`).slice(2);
   const env = Object.fromEntries(wordsIn(`${caller}/environ`).map((word) => word.split(/=(.*)/s, 2)));
-  const [stdout, stderr] = [outputTo(`${caller}/fd/5`), outputTo(`${caller}/fd/6`)];
+  const stdout = outputTo(`${caller}/fd/5`);
+  const stderr = outputTo(`${caller}/fd/6`);
   // The reader may have exited. The command handles errors on standard output itself.
   stderr.on("error", () => undefined);
   let input: Readable | undefined;

@@ -182,7 +182,7 @@ const LIFE: readonly Step[] = [
 /** The index of an unknown token, after one event of another token. */
 const OTHER_INDEX = byStore({ sqlite: 1, etcd: 0 });
 
-/** Requests that etcd accepts and quorate refuses. Each runs on a new token of size 4. */
+/** Requests that etcd accepts and quorate rejects. Each runs on a new token of size 4. */
 const REFUSED: readonly Step[] = [
   {
     title: "PUT of the same size",

@@ -83,7 +83,8 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
 
   test("gets an explanation when two machines register the default peer URL", async (context) => {
     const [lab, [etcd]] = openLab(context, both(found, namespaces));
-    const [here, there] = ["10.0.1.10", "10.0.1.11"];
+    const here = "10.0.1.10";
+    const there = "10.0.1.11";
     const place = await openNamespace(lab, { addresses: [here, there], nameserver: "127.0.0.1" });
     const service = await Quorate.start(lab, { place, host: here });
     const discovery = await service.newToken("size=3");

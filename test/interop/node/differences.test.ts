@@ -27,9 +27,14 @@ const KV = "etcdserverpb.KV";
 const AUTH = "etcdserverpb.Auth";
 const ALARM = "etcdserverpb.Maintenance/Alarm";
 const DOWNGRADE = "etcdserverpb.Maintenance/Downgrade";
-const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];
-const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
-const [NOSPACE, CORRUPT] = [1, 2];
+const VALIDATE = 0;
+const ENABLE = 1;
+const CANCEL = 2;
+const GET = 0;
+const ACTIVATE = 1;
+const DEACTIVATE = 2;
+const NOSPACE = 1;
+const CORRUPT = 2;
 
 const b64 = (text: string): string => Buffer.from(text, "latin1").toString("base64");
 
@@ -86,7 +91,8 @@ describe("quorate rejects a request that crashes etcd at every start", () => {
       startLoner(lab, etcd, "etcd"),
       startLoner(lab, quorate, "quorate"),
     ]);
-    const [their, our] = [connect(lab, theirs), connect(lab, ours)];
+    const their = connect(lab, theirs);
+    const our = connect(lab, ours);
     await Promise.all([their, our].map(async (client) => must(client, `${KV}/Put`, { key: b64("a") })));
     expect(short(await our.ask(path, message))).toBe(refusal);
     await must(our, `${KV}/Put`, { key: b64("a") });
@@ -223,7 +229,8 @@ describe.each(ETCDS)("%s", (_name, found) => {
       await proxy.program.stop("SIGTERM");
       return startAgain(lab, kind, proxy, { flags: [] });
     };
-    const [theirs, ours] = [await start(etcd), await start(quorate)];
+    const theirs = await start(etcd);
+    const ours = await start(quorate);
     await ours.program.says(PROXY_READY);
     expect((await theirs.program.ends()).code).toBe(1);
     expect(theirs.program.output).toMatch(/invalid datadir.*[Bb]oth member and proxy directories exist/);
@@ -233,11 +240,13 @@ describe.each(ETCDS)("%s", (_name, found) => {
 test("etcd accepts a 1024-bit RSA key for JWTs; quorate rejects it", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 1024 });
-  const [pub, priv] = [join(lab.dir, "pub"), join(lab.dir, "priv")];
+  const pub = join(lab.dir, "pub");
+  const priv = join(lab.dir, "priv");
   writeFileSync(pub, publicKey.export({ type: "spki", format: "pem" }));
   writeFileSync(priv, privateKey.export({ type: "pkcs8", format: "pem" }));
   const start = async (kind: EtcdBinaries): Promise<Member> => {
-    const [name, peerPort] = [kind.version.replaceAll(".", "-"), await freePort()];
+    const name = kind.version.replaceAll(".", "-");
+    const peerPort = await freePort();
     const token = `jwt,sign-method=RS256,pub-key=${pub},priv-key=${priv}`;
     const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--auth-token", token];
     return startMember(lab, kind, { name, peerPort, flags });

@@ -81,7 +81,7 @@ test.concurrent.for(["http", "https"] as const)(
   },
 );
 
-test("with certificates for names alone, nodes keep the names and outlive the name server, and join refuses", async (context) => {
+test("with certificates for names alone, nodes keep the names and outlive the name server, and join rejects", async (context) => {
   const [lab, [[, etcd], node]] = openLab(context, ALL);
   const { service, start } = await declare(lab, "https", 2);
   const tls = await peerTls(lab, "DNS:m0.a.test", "DNS:m1.a.test");

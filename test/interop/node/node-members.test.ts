@@ -64,7 +64,8 @@ test("a member moves to another address with its data", async (context) => {
   await third.program.stop("SIGTERM");
   await allHealthy([first]);
   const id = /^(\w+): name=m3 /m.exec(await ctl("member", "list"))?.[1];
-  const [peerPort, clientPort] = [await freePort(), await freePort()];
+  const peerPort = await freePort();
+  const clientPort = await freePort();
   await ctl("member", "update", id ?? "", `http://127.0.0.1:${peerPort}`);
   await ctl("set", "/during", "the move");
   const dataDir = join(lab.dir, "elsewhere");

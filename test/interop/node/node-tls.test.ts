@@ -1,4 +1,4 @@
-/** Members of both kinds in one cluster under TLS: certificates by name, automatic ones, and one that is refused. */
+/** Members of both kinds in one cluster under TLS: certificates by name, automatic ones, and one that is rejected. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";

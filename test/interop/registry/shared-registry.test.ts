@@ -122,10 +122,8 @@ test("front ends start before their store, and follow it through restores", asyn
     peerPort: await freePort(),
     flags: ["--heartbeat-interval=20", "--election-timeout=200"],
   };
-  const [clientUrl, peerUrl] = [
-    `http://127.0.0.1:${member.clientPort}`,
-    `http://127.0.0.1:${member.peerPort}`,
-  ];
+  const clientUrl = `http://127.0.0.1:${member.clientPort}`;
+  const peerUrl = `http://127.0.0.1:${member.peerPort}`;
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${clientUrl}`];
   const fronts = await Promise.all([Quorate.start(lab, { flags }), Quorate.start(lab, { flags })]);

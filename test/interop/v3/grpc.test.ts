@@ -132,7 +132,8 @@ test("over TLS, gRPC and plain HTTP share a listener, and the certificate identi
     : { type: "missing", reason: "openssl is not installed" };
   const [lab, program] = openLab(context, openssl);
   const authority = makeAuthority();
-  const [own, root] = [authority.issue("server", 2, "IP:127.0.0.1,DNS:server.test"), authority.issue("root")];
+  const own = authority.issue("server", 2, "IP:127.0.0.1,DNS:server.test");
+  const root = authority.issue("root");
   const files = { certFile: own.certFile, keyFile: own.keyFile };
   const tls = await openServerTls({ files, trustedCaFile: authority.caFile }, silentLogger);
   const { server } = await serve({ methods: WHO, fallback: describe });

@@ -30,7 +30,8 @@ async function must(client: RawClient, name: string, message: Message): Promise<
 
 /** Generates a permission on a key or a range. */
 function permission(random: Random): Message {
-  const [from, to] = [random.below(KEYS.length), random.below(KEYS.length)];
+  const from = random.below(KEYS.length);
+  const to = random.below(KEYS.length);
   const [key = "", end = ""] = [KEYS[Math.min(from, to)], KEYS[Math.max(from, to)]];
   const rangeEnd = random.below(20) === 0 ? NO_END : end;
   return { permType: random.below(3), key: b64(key), rangeEnd: b64(key === end ? "" : rangeEnd) };

@@ -77,7 +77,8 @@ test("a password that is not UTF-8 is compared byte for byte on every member", a
   const root = Buffer.from("root");
   const [theirs, ours] = clients;
   if (theirs === undefined || ours === undefined) throw new Error("two members were founded");
-  const [right, wrong] = [Buffer.from("70ff", "hex"), Buffer.from("70fe", "hex")];
+  const right = Buffer.from("70ff", "hex");
+  const wrong = Buffer.from("70fe", "hex");
   const users = [root, Buffer.from("b")];
   for (const [at, client] of clients.entries())
     expect(await ask(client, "UserAdd", field(1, users[at] ?? root), field(2, right))).toBe("");

@@ -85,7 +85,8 @@ async function listen(
 test("the WebSocket gateway's streams, calls and close codes match etcd's", async (context) => {
   const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
   const opened = ({ socket }: WebSocketClient): void => lab.onClose(() => socket.terminate());
-  const [real, node] = [await startLoner(lab, etcd, "a"), await startLoner(lab, ours, "b")];
+  const real = await startLoner(lab, etcd, "a");
+  const node = await startLoner(lab, ours, "b");
   const expected = await listen(real.clientUrl, opened);
   expect(expected).toHaveLength(15);
   expect(await listen(node.clientUrl, opened)).toEqual(expected);

@@ -23,7 +23,8 @@ test("bytes of any length survive a round trip through Latin-1", () => {
 test("Latin-1 strings sort in the same order as their bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
-      const [left, right] = [latin1Of(a), latin1Of(b)];
+      const left = latin1Of(a);
+      const right = latin1Of(b);
       expect(Math.sign(Buffer.compare(a, b))).toBe(left === right ? 0 : left < right ? -1 : 1);
     }),
   );

@@ -6,7 +6,8 @@ const nextOf = (queue: FairQueue<FairUser>): FairUser => must(queue.next, () => 
 
 test("waiting users get equal time, however long their pieces of work are", () => {
   const queue = new FairQueue<FairUser>();
-  const [slow, quick] = [new FairUser(), new FairUser()];
+  const slow = new FairUser();
+  const quick = new FairUser();
   queue.add(slow);
   queue.add(quick);
   let slowPieces = 0;
@@ -20,7 +21,8 @@ test("waiting users get equal time, however long their pieces of work are", () =
 
 test("an idle user goes first, but cannot save up more than 20 ms", () => {
   const queue = new FairQueue<FairUser>();
-  const [idle, busy] = [new FairUser(), new FairUser()];
+  const idle = new FairUser();
+  const busy = new FairUser();
   queue.charge(idle, 1);
   queue.add(busy);
   queue.charge(busy, 60_000);

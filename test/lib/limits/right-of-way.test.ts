@@ -3,7 +3,9 @@ import { NetworkUsage, RightOfWay, Usage } from "#lib/limits/right-of-way.ts";
 
 /** Returns the share of ten seconds that a client gets which always has work, beside one with a request at each interval. */
 function heavyShare(intervalMs: number): number {
-  const [rightOfWay, heavy, light] = [new RightOfWay(), new Usage(0), new Usage(0)];
+  const rightOfWay = new RightOfWay();
+  const heavy = new Usage(0);
+  const light = new Usage(0);
   let workedMs = 0;
   for (let now = 0; now < 10_000; now++) {
     if (now % intervalMs === 0) {

@@ -43,7 +43,8 @@ test("short work runs at once when nothing waits", () => {
 });
 
 test("a client with 50 connections delays another client by one request", async () => {
-  const [greedy, log] = [newAddress(), [] as string[]];
+  const greedy = newAddress();
+  const log = [] as string[];
   for (let n = 0; n < 50; n++)
     new Lane(greedy).run(() => {
       now += 8;
@@ -85,7 +86,8 @@ test.for([
 });
 
 test("a modest connection goes before greedy ones at the same address", async () => {
-  const [address, log] = [newAddress(), [] as string[]];
+  const address = newAddress();
+  const log = [] as string[];
   const greedy = new Lane(address);
   for (let n = 0; n < 10; n++)
     greedy.run(() => {
@@ -98,7 +100,8 @@ test("a modest connection goes before greedy ones at the same address", async ()
 });
 
 test("one pause of the process does not stall one of a client's 100 busy connections for long", async () => {
-  const [address, log] = [newAddress(), [] as number[]];
+  const address = newAddress();
+  const log = [] as number[];
   for (let n = 0; n < 100; n++) {
     const lane = new Lane(address);
     for (let piece = 0; piece < 20; piece++)
@@ -138,7 +141,8 @@ test("work outside the lanes runs between the turns of a backlog", async () => {
 });
 
 test("a short request does not wait for the end of sliced work in its lane", async () => {
-  const [lane, log] = [new Lane(newAddress()), [] as string[]];
+  const lane = new Lane(newAddress());
+  const log = [] as string[];
   for (let n = 0; n < 3; n++) void lane.inSlices(steps(100, log));
   lane.run(() => log.push("short"));
   await idle();
@@ -151,7 +155,8 @@ test.for([
 ])(
   "a heavy client waits for $accepted of $connections new connections, and a light one for none",
   async ({ connections, accepted }) => {
-    const [heavy, light] = [new Lane(newAddress()), new Lane(newAddress())];
+    const heavy = new Lane(newAddress());
+    const light = new Lane(newAddress());
     const ranAfter = { heavy: 0, light: 0 };
     let count = 0;
     heavy.charge(100);

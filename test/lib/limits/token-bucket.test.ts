@@ -4,7 +4,7 @@ import { TokenBucket } from "#lib/limits/token-bucket.ts";
 test("TokenBucket allows a burst and then a steady rate", () => {
   const bucket = new TokenBucket(3, 2, 1000);
   expect([1, 2, 3, 4].map(() => bucket.take(1000))).toEqual([true, true, true, false]);
-  // Refused attempts also cost tokens, so a client that keeps trying stays blocked.
+  // Rejected attempts also cost tokens, so a client that keeps trying stays blocked.
   expect(bucket.take(1500)).toBe(false);
   expect([1, 2].map(() => bucket.take(3000))).toEqual([true, true]);
   expect([1, 2, 3, 4].map(() => bucket.take(1_000_000))).toEqual([true, true, true, false]);

@@ -106,7 +106,9 @@ test("timestamps use the local time zone by default", () => {
 
 /** How far the clock is outside two readings of the system clock. The process may be paused between the readings. */
 function errorMicroseconds(): number {
-  const [before, now, after] = [Date.now() * 1000, clockMicroseconds(), Date.now() * 1000];
+  const before = Date.now() * 1000;
+  const now = clockMicroseconds();
+  const after = Date.now() * 1000;
   return Math.max(before - now, now - after);
 }
 

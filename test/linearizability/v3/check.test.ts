@@ -210,7 +210,7 @@ test("checkWatch rejects missing, reordered and duplicate events", () => {
     );
 });
 
-test("checkGrants rejects a write outside a grant, and a refusal during one", () => {
+test("checkGrants rejects a write outside a grant, and a rejection during one", () => {
   const wrote = (...revisions: readonly number[]): Log =>
     Array.from({ length: 9 }, (_, at) =>
       revisions.includes(at + FIRST_REVISION) ? [{ key: `${GUARDED}a`, value: "v" }] : [],

@@ -126,7 +126,8 @@ export function checkWatch({ watcher, from, prefix, events, until }: Watched, lo
   const at = expected.findIndex((event, index) => !isEqual(event, sorted(received[index])));
   const wrong = at === -1 && received.length > expected.length ? expected.length : at;
   if (wrong === -1) return undefined;
-  const [was, should] = [received[wrong], expected[wrong]];
+  const was = received[wrong];
+  const should = expected[wrong];
   return `${watcher} received ${JSON.stringify(was)} where it should have received ${JSON.stringify(should)} (event ${wrong} since revision ${from})`;
 }
 

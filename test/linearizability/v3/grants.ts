@@ -58,7 +58,7 @@ export interface Grant {
   taken: number;
 }
 
-/** A write of the guest that was refused. */
+/** A write of the guest that was rejected. */
 export interface Denial {
   readonly called: number;
   readonly returned: number;

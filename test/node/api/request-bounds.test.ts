@@ -102,7 +102,7 @@ test("the operations of nested transactions are limited in total", async () => {
   expect(await refusalOf(ask(api, TXN, cube(26)))).toContain("too many operations");
 });
 
-test("a transaction that would read more than 64 MiB is refused before it writes", async () => {
+test("a transaction that would read more than 64 MiB is rejected before it writes", async () => {
   const { api } = openApi();
   await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
   const write = newRequestOp({ requestPut: newPutRequest({ key: bytes("b"), value: bytes("written") }) });

@@ -109,7 +109,8 @@ test("members that bootstrap through DNS SRV derive the same cluster ID", async 
       ),
       tools(NOBODY, names),
     );
-  const [a, b] = [await start("a"), await start("b")];
+  const a = await start("a");
+  const b = await start("b");
   expect(a).toMatchObject({ type: "member", isNew: true });
   expect(a.type === "member" && a.clusterId).toBe(b.type === "member" && b.clusterId);
   expect(a.type === "member" && a.memberId).toBe(memberId(["http://a.d.test:2380"], "etcd-cluster"));

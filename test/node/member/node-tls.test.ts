@@ -80,7 +80,8 @@ function mustServe({ server }: TlsSide): ServerTls {
 
 describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   test("members with the same CA connect to each other, and reject certificates of another CA", async () => {
-    const [ours, theirs] = [makeAuthority(), makeAuthority()];
+    const ours = makeAuthority();
+    const theirs = makeAuthority();
     const one = await open("peer", peer(ours.issue("one"), trusting(ours)));
     const { port } = await serve(mustServe(one));
     expect(await hear(await open("peer", peer(ours.issue("two"), trusting(ours))), port)).toBe(HELLO);
@@ -201,7 +202,8 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const authority = makeAuthority();
     const strict = peer(authority.issue("one"), trusting(authority), "--peer-cert-allowed-cn=new");
     const { port } = await serve(mustServe(await open("peer", strict)));
-    const [before, after] = [authority.issue("old"), authority.issue("new")];
+    const before = authority.issue("old");
+    const after = authority.issue("new");
     const side = await open("peer", peer(before, trusting(authority)));
     expect(await hear(side, port)).toBe("remote error: tls: bad certificate");
     renameSync(after.keyFile, before.keyFile);

@@ -166,7 +166,7 @@ describe("one member", () => {
     },
   );
 
-  test("refuses a data directory that another member is using", async () => {
+  test("rejects a data directory that another member is using", async () => {
     const place = await lab.place("a");
     await lab.start(place, newCluster([place]));
     await expect(lab.start({ ...place }, neverAsked)).rejects.toThrow(/is in use/);
@@ -183,13 +183,13 @@ describe("one member", () => {
     await node.ready;
   });
 
-  test("refuses a data directory that is a file", async () => {
+  test("rejects a data directory that is a file", async () => {
     const place = await lab.place("a");
     writeFileSync(place.dataDir, "");
     await expect(lab.start(place, newCluster([place]))).rejects.toThrow(/cannot create the data directory/);
   });
 
-  test("refuses requests once it has stopped", async () => {
+  test("rejects requests once it has stopped", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -284,7 +284,8 @@ describe("--force-new-cluster", () => {
     const nodes = await Promise.all(places.map((each) => lab.start(each, newCluster(places))));
     await Promise.all(nodes.map(({ ready }) => ready));
     for (let at = 0; at < 20; at += 1) await write(nodes[0] ?? leaderOf(nodes), `k${at}`, `v${at}`);
-    const [clusterId, memberId] = [nodes[0]?.port.clusterId, nodes[0]?.port.memberId];
+    const clusterId = nodes[0]?.port.clusterId;
+    const memberId = nodes[0]?.port.memberId;
     await Promise.all(nodes.map((node) => node.stop()));
 
     const alone = await lab.start(place, neverAsked, ["--force-new-cluster"]);

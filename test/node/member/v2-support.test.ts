@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseMembers } from "#etcd/members/member-json.ts";
 import { V2Support } from "#node/member/v2-support.ts";
 
-test("v2 proposals are refused while any member runs etcd 3.6 or later", async () => {
+test("v2 proposals are rejected while any member runs etcd 3.6 or later", async () => {
   const others = parseMembers('[{"id":10,"peerURLs":[]},{"id":11,"peerURLs":[]}]') ?? [];
   const looks: (string | undefined)[][] = [
     ["3.4.23", "3.5.16"],

@@ -361,10 +361,8 @@ test("without a leader, an unsent v3 request fails with Go's deadline error, oth
   const sent = leader.replica.requests.proposeV3("put", put("a", "1"));
   group.tick(30);
   expect(leader.replica.leader).toBe(0n);
-  const [waits, v2] = [
-    leader.replica.requests.proposeV3("put", put("a", "1")),
-    leader.replica.requests.proposeV2(v2Put("/1/a", "1")),
-  ];
+  const waits = leader.replica.requests.proposeV3("put", put("a", "1"));
+  const v2 = leader.replica.requests.proposeV2(v2Put("/1/a", "1"));
   group.tick(75);
   const messages = [sent, waits, v2].map((ticket) => {
     const outcome = leader.outcomes.get(ticket);

@@ -16,7 +16,8 @@ const TTL_SECONDS = 3600;
 
 test("a clock jump expires v2 keys and JWTs only if it persists, and never leases or history", async () => {
   const clock = { skipped: 0, jump: 0 };
-  const [systemNow, monotonicNow] = [Date.now, performance.now.bind(performance)];
+  const systemNow = Date.now;
+  const monotonicNow = performance.now.bind(performance);
   vi.spyOn(Date, "now").mockImplementation(() => systemNow() + clock.skipped + clock.jump);
   vi.spyOn(performance, "now").mockImplementation(() => monotonicNow() + clock.skipped);
   const lab = new Lab();

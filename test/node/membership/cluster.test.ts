@@ -149,7 +149,8 @@ describe("membership change validation", () => {
   ])("rejects %s", (_, change, reason) => {
     const { cluster, store } = clusterOf(member(1n), learner(2n), member(3n));
     cluster.apply(remove(3n), NOW);
-    const [before, members] = [store.index, cluster.members];
+    const before = store.index;
+    const members = cluster.members;
     expect(cluster.check(change, NOW)).toBe(reason);
     expect(cluster.apply(change, NOW)).toEqual({ type: "refused", reason });
     expect(CHANGE_REFUSALS[reason]).toMatch(/^membership: /);

@@ -3,7 +3,8 @@ import { CommitNotices } from "#node/peer/commit-notices.ts";
 import { type Message, MessageType, message } from "#raft/message.ts";
 import { append, heartbeat } from "./support/wire.ts";
 
-const [LEADER, FOLLOWER] = [{ id: 1n }, { id: 2n }];
+const LEADER = { id: 1n };
+const FOLLOWER = { id: 2n };
 const entryAfter = (index: number): Message => ({ ...append(LEADER, FOLLOWER, index), commit: index });
 const notice = (index: number): Message => ({ ...append(LEADER, FOLLOWER, index, 0), commit: index });
 

@@ -211,7 +211,8 @@ test("the transport reconnects to a peer that moves to another address", async (
 });
 
 test("a peer stays active when a request to its former address fails after its streams have opened", async () => {
-  const [one, two] = [await openWire(1n), await openWire(2n)];
+  const one = await openWire(1n);
+  const two = await openWire(2n);
   const held: ServerResponse[] = [];
   const former = await listen(
     createServer((request, response) => {

@@ -154,7 +154,8 @@ describe("the proxy", () => {
   });
 
   test("tries the next member when one does not respond, even for a write", async () => {
-    const [dead, breaking] = [await deadUrl(), await openMember((incoming) => incoming.socket.destroy())];
+    const dead = await deadUrl();
+    const breaking = await openMember((incoming) => incoming.socket.destroy());
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([dead, breaking.url, member.url]);
     const answer = await fetch(`${proxy.url}/v2/keys/a`, { method: "POST", body: "value=1" });

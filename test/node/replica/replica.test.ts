@@ -215,7 +215,7 @@ describe("a request", () => {
     expect(most).toBeLessThanOrEqual(20);
   });
 
-  test("that is too large for the log of an etcd 3.4 is refused", () => {
+  test("that is too large for the log of an etcd 3.4 is rejected", () => {
     const group = new Group({ size: 1 });
     const node = group.node(0);
     const ticket = node.replica.requests.proposeV2(put("/1/a", "x".repeat(10 * 2 ** 20)));
@@ -231,7 +231,7 @@ describe("a request", () => {
     expect(node.outcomes.get(fits)).toMatchObject({ type: "applied" });
   });
 
-  test("is refused if too many requests are pending", () => {
+  test("is rejected if too many requests are pending", () => {
     const group = new Group({ size: 1 });
     const { replica, outcomes } = group.node(0);
     for (let at = 0; at < 131_071; at += 1) replica.requests.readIndex();
@@ -262,7 +262,7 @@ describe("a linearizable read", () => {
     expect(follower.outcomes.get(tickets[2] ?? 0)).toEqual({ type: "readable" });
   });
 
-  test("waits on a member that is far behind in applying, while a write there is refused", () => {
+  test("waits on a member that is far behind in applying, while a write there is rejected", () => {
     const group = new Group();
     const leader = group.ready();
     const [follower] = group.followers;
@@ -384,7 +384,7 @@ describe("the membership", () => {
     expect(eventOf(group.propose(group.leader, put("/1/a", "1"))).action).toBe("set");
   });
 
-  test("a change that is refused is answered with the reason, and does not block the next", () => {
+  test("a change that is rejected is answered with the reason, and does not block the next", () => {
     const group = new Group();
     const leader = group.ready();
     const taken = { ...add("m1") };
@@ -607,7 +607,8 @@ describe("publishing a member's attributes", () => {
   test("is retried if it times out while a large snapshot is being written", () => {
     const group = new Group({ size: 1, options: { snapshotCount: 5500, snapshotCatchUpEntries: 0 } });
     group.settle();
-    const [leader, name] = [group.node(0), "m2"];
+    const leader = group.node(0);
+    const name = "m2";
     leader.replica.campaign();
     // More than a member may have to catch up with and still take requests.
     for (let count = 0; count < 6000; count++) leader.replica.requests.proposeV2(put("/1/a", "1"));

@@ -298,7 +298,8 @@ test.each([
 });
 
 test("a transaction whose writes are also rejected changes nothing on any member", () => {
-  const [asked, other] = [withUsers(), withUsers()];
+  const asked = withUsers();
+  const other = withUsers();
   const before = asked.contents;
   for (const denied of [put("x"), put("a", { lease: 9n })]) {
     const txn = newTxnRequest({

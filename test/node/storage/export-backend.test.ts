@@ -46,7 +46,7 @@ test("an export from a missing or damaged database fails and writes nothing", as
   expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);
 });
 
-test("an export is refused as stale after etcd has written newer data in the directory", async () => {
+test("an export is rejected as stale after etcd has written newer data in the directory", async () => {
   const folder = snapFolder();
   const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
   fill(5, 30)(backend);

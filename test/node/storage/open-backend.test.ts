@@ -68,7 +68,7 @@ describe("a member's own database", () => {
     expect(await visit(folder, NONE, count)).toBe(9);
   });
 
-  test("is refused if it is behind the WAL's snapshot", async () => {
+  test("is rejected if it is behind the WAL's snapshot", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: false, snapshotIndex: 13 })).rejects.toThrow(
@@ -92,7 +92,7 @@ describe("a member's own database", () => {
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
   });
 
-  test("is refused if the member's WAL is new", async () => {
+  test("is rejected if the member's WAL is new", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("its log is missing");
@@ -106,7 +106,7 @@ describe("a member's own database", () => {
     ],
     ["not quorate's", (path) => writeFileSync(path, ""), "it is not a quorate database"],
     ["truncated", (path) => truncateSync(path, 8192), "it is damaged"],
-  ])("is refused with its name and the remedy if it is %s", async (_, damage, message) => {
+  ])("is rejected with its name and the remedy if it is %s", async (_, damage, message) => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(2000, 2001));
     damage(join(folder, FIRST));
@@ -160,7 +160,7 @@ describe("an etcd database", () => {
     expect(files(folder)).toEqual([FIRST]);
   });
 
-  test("that is behind the snapshot is refused, unless it holds no data", async () => {
+  test("that is behind the snapshot is rejected, unless it holds no data", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     await expect(open(folder, { isNew: false, snapshotIndex: 31 })).rejects.toThrow(
@@ -171,14 +171,14 @@ describe("an etcd database", () => {
     expect(await visit(other, { isNew: false, snapshotIndex: 31 }, state)).toEqual([0, 31]);
   });
 
-  test("that is damaged is refused and left in place", async () => {
+  test("that is damaged is rejected and left in place", async () => {
     const folder = snapFolder();
     writeFileSync(join(folder, "db"), "no database ".repeat(2000));
     await expect(open(folder)).rejects.toThrow(/cannot use the database .*snap\/db: .*no valid meta/);
     expect(files(folder)).toEqual(["db"]);
   });
 
-  test("with a duplicate revision is refused", async () => {
+  test("with a duplicate revision is rejected", async () => {
     const folder = snapFolder();
     await writeBbolt(join(folder, "db"), (backend) => {
       write(backend, 2, 0);
@@ -277,7 +277,7 @@ describe("a database received with a snapshot", () => {
     expect(files(folder)).toEqual([SECOND]);
   });
 
-  test("is refused with an error for the sender if it is damaged or too old", async () => {
+  test("is rejected with an error for the sender if it is damaged or too old", async () => {
     const folder = snapFolder();
     writeFileSync(received(folder, 300), "no database ".repeat(2000));
     await expect(prepareReceived(options(folder), 300)).rejects.toThrow(RefusedError);

@@ -3,7 +3,7 @@ import { sqliteFailure } from "#node/storage/sqlite-failure.ts";
 
 const failed = (code: string): Error => Object.assign(new Error("failed"), { code });
 
-test("a disk-full error gives different advice for a stopped member and a refused request", () => {
+test("a disk-full error gives different advice for a stopped member and a rejected request", () => {
   const full = failed("ENOSPC");
   expect(sqliteFailure("x.sqlite", full)).toMatchObject({
     code: "disk_full",

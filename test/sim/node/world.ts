@@ -155,7 +155,8 @@ export class NodeWorld implements NodeEnvironment {
   }
 
   isConnected(a: NodeId, b: NodeId): boolean {
-    const [from, to] = [this.#placeOf(a), this.#placeOf(b)];
+    const from = this.#placeOf(a);
+    const to = this.#placeOf(b);
     return this.#node(b)?.isUp === true && !this.#network.isCut(from, to) && !this.#network.isCut(to, from);
   }
 
@@ -199,7 +200,8 @@ export class NodeWorld implements NodeEnvironment {
 
   #deliver(m: Message): void {
     const { now, trace } = this;
-    const [from, to] = [this.#node(m.from), this.#node(m.to)];
+    const from = this.#node(m.from);
+    const to = this.#node(m.to);
     if (to === undefined || !to.isUp || this.#network.isCut(this.#placeOf(m.from), this.#placeOf(m.to))) {
       this.#lose(m);
       return;

@@ -80,7 +80,8 @@ export class Clients {
           `m${n} was refused as a duplicate of itself`,
         );
         if (typeof result === "string" && result !== "member_exists") continue;
-        [isRegistered, wasAcknowledged] = [true, true];
+        isRegistered = true;
+        wasAcknowledged = true;
       }
       const found = await this.#read(token);
       if (typeof found === "string") continue;

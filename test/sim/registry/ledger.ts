@@ -28,7 +28,8 @@ export class Ledger {
   committed({ key, value }: KeyEvent): void {
     if (!key.startsWith(LAYOUT.tokens.key)) return;
     const token = LAYOUT.tokenOf({ key, value });
-    const [old, after] = [this.clusters.get(token), clusterIn(parseRecord(token, value))];
+    const old = this.clusters.get(token);
+    const after = clusterIn(parseRecord(token, value));
     this.clusters.set(token, after);
     if (after === undefined) return;
     const known = old?.createdIndex === after.createdIndex ? eventsOf(old) : [];

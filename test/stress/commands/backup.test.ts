@@ -15,7 +15,8 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const joinUrlOf = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
 
 test("quorate backup lists a cluster's backups, skips a damaged one, and fetches one by its time", async () => {
-  const [folder, key] = [temporaryFolder(), new TokenKey()];
+  const folder = temporaryFolder();
+  const key = new TokenKey();
   const store = new BackupStore(await openDestination(folder), encryptedFormat(key));
   let newest = "";
   for (const revision of [1, 2, 3]) {
@@ -31,7 +32,9 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   truncateSync(join(folder, newest), 50);
   const backup = (...args: string[]) =>
     quorate(["backup", "--from", folder, "--discovery", joinUrlOf(key), ...args]);
-  const [first, second, none] = [join(folder, "1.db"), join(folder, "2.db"), join(folder, "none.db")];
+  const first = join(folder, "1.db");
+  const second = join(folder, "2.db");
+  const none = join(folder, "none.db");
   const leftByKill = join(folder, "tmp12345678-2.db");
   writeFileSync(leftByKill, "dat");
   const [listed, fetched, , foreign, mistimed] = await Promise.all([

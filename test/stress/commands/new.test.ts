@@ -172,7 +172,8 @@ test("quorate new sends exactly one key, and never loses or overwrites an owner 
 
 test("quorate new sends an idempotency key, and accepts the owner key file of its previous run", async () => {
   const folder = temporaryFolder();
-  const [key, flag] = ["k".repeat(32), `--idempotency-key-file=${folder}/key`];
+  const key = "k".repeat(32);
+  const flag = `--idempotency-key-file=${folder}/key`;
   const run = (headers: Record<string, string>, ...args: string[]) =>
     against(
       (request, response) =>

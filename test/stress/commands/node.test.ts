@@ -57,7 +57,8 @@ async function start(
   more: readonly string[] = [],
   options: { readonly flags?: readonly string[]; readonly env?: Readonly<Record<string, string>> } = {},
 ): Promise<Node> {
-  const [client, peer] = [await freePort(), await freePort()];
+  const client = await freePort();
+  const peer = await freePort();
   const flags = options.flags ?? [
     `--data-dir=${join(folder, "data")}`,
     "--name=a",

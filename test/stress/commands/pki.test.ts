@@ -1,4 +1,4 @@
-/** `quorate pki` as a person types it: what is printed, what is refused. */
+/** `quorate pki` as a person types it: what is printed, what is rejected. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -54,12 +54,12 @@ test.each([
   ),
   "registry copy",
   "token list",
-])("%s --help lists its flags, and an unknown flag is refused in one line", async (name) => {
+])("%s --help lists its flags, and an unknown flag is rejected in one line", async (name) => {
   const help = await runHere([...name.split(" "), "--help"]);
   expect(help).toMatchObject({ code: 0, stderr: "" });
   expect(help.stdout).toMatch(new RegExp(`^quorate ${name}: .*\\n\\nUsage: quorate ${name} `));
   expect(help.stdout).toMatch(/\n {2}--\S+/);
-  // A node refuses in etcd's words: node.test.ts.
+  // A node rejects in etcd's words: node.test.ts.
   if (name === "node") return;
   const words = name.split(" ");
   const unknown = await runHere([...words, "--no-such-flag"]);

@@ -5,7 +5,8 @@ import { describe, expect, test } from "vitest";
 import type { Outcome } from "#test/cli/support/command.ts";
 import { FakeClone } from "#test/scripts/support/fake-clone.ts";
 
-const [OLD, NEW] = ["18.20.4", "24.10.0"];
+const OLD = "18.20.4";
+const NEW = "24.10.0";
 const BUILT = "dist/index.d.ts";
 const LINK = "node_modules/.bin/node";
 

@@ -143,7 +143,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
   );
   const others = await Promise.all([discover(member(url, 2)), discover(member(url, 3))]);
   expect(agreement([await first, ...others])).toMatchObject({ members: 3, exits: [] });
-  // A member whose disk was wiped comes again: after the seal that is refused.
+  // A member whose disk was wiped comes again: after the seal that is rejected.
   expect(await exit(member(url, 2))).toBe("discovery: found duplicate id");
 });
 

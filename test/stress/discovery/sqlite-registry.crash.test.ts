@@ -73,7 +73,9 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
   "a backup of %s leaves the old or the new backup after a crash at any step, and can be repeated",
   async (source) => {
     const history = new RegistryHistory();
-    const [data, backups, etcd] = [temporaryFolder(), temporaryFolder(), ETCD.create()];
+    const data = temporaryFolder();
+    const backups = temporaryFolder();
+    const etcd = ETCD.create();
     const open = {
       "a running service": serve,
       "a stopped service": SQLITE.open,

@@ -6,7 +6,9 @@ import { bytesOf } from "#test/agent/backup/memory-destination.ts";
 import { Random } from "#test/sim/random.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
-const [BACKUPS, NAMES, CONTENTS] = [8, 400, 12];
+const BACKUPS = 8;
+const NAMES = 400;
+const CONTENTS = 12;
 const SEGMENT = 1024 * 1024;
 const FORMAT = encryptedFormat(new TokenKey("0".repeat(64)));
 
@@ -34,7 +36,8 @@ export async function fuzzBackups(seed: number): Promise<number> {
     for (let step = 0; step < CONTENTS; step += 1) {
       const changed = damaged(random, sealed);
       const cut = random.below(changed.length + 1);
-      let [at, isAccepted] = [0, true];
+      let at = 0;
+      let isAccepted = true;
       try {
         for await (const chunk of FORMAT.open(name, [changed.subarray(0, cut), changed.subarray(cut)]))
           ok(plain.subarray(at, (at += chunk.length)).equals(chunk), "wrong bytes");

@@ -1,6 +1,6 @@
 /**
- * Fuzzes the body of `POST /TOKEN?signed`. A damaged envelope is refused or means the same. Anybody can create a key, so
- * a damaged message is also tried as if it were signed: it is refused, or else leaves a token that can be stored and shown.
+ * Fuzzes the body of `POST /TOKEN?signed`. A damaged envelope is rejected or means the same. Anybody can create a key, so
+ * a damaged message is also tried as if it were signed: it is rejected, or else leaves a token that can be stored and shown.
  */
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";
@@ -20,7 +20,8 @@ import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { damage } from "./json.ts";
 
-const [TOKENS, MESSAGES] = [100, 10];
+const TOKENS = 100;
+const MESSAGES = 10;
 const NAMES = ["", "a", "A", "a=b", "a,b", "1-client", "<b>", "é", "\uFFFD", "x".repeat(300)];
 const HOSTS = ["10.0.0.1", "[::1]", "[fe80::1%25eth0]", "0.0.0.0", "a.example.test", "LOCALHOST."];
 const SITE = { origin: "example.test", labels: "name", taken: new Set<string>(), clientPort: 2379 } as const;

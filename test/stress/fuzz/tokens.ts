@@ -57,7 +57,8 @@ export async function fuzzTokens(seed: number): Promise<number> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-fuzz-"));
   const problems: string[] = [];
   const logger = createLogger("warn", (line) => problems.push(line));
-  let [time, minted] = [NOW, 0];
+  let time = NOW;
+  let minted = 0;
   let file: SqliteStore | undefined;
   const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
@@ -144,7 +145,8 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
     memberIdOf([peerUrl], name),
     memberIdOf([random.pick(PEER_URLS)], name),
   ]);
-  const [value, size] = [memberValue(random, peerUrl), String(random.below(4))];
+  const value = memberValue(random, peerUrl);
+  const size = String(random.below(4));
   // A canceled call makes the service record a lost answer.
   const call = {
     remoteAddress: `192.0.2.${random.below(2)}:1`,

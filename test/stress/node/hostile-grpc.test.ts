@@ -452,10 +452,12 @@ test("connections full of waiting HTTP requests do not lock out another connecti
 test("an HTTP request overtakes the backlog of another connection", async () => {
   stopClock();
   const { port } = await serve({ fallback: ({ url }, outgoing) => url === "/wait" || outgoing.end() });
-  const [greedy, client] = [await RawClient.connect(port), await RawClient.connect(port)];
+  const greedy = await RawClient.connect(port);
+  const client = await RawClient.connect(port);
   await client.settled();
   const { request } = http;
-  let [started, startedBefore] = [0, Number.NaN];
+  let started = 0;
+  let startedBefore = Number.NaN;
   // Only the start of a request takes time, and it fills a turn of the event loop.
   vi.spyOn(http, "request").mockImplementation((options: unknown) => {
     if ((options as RequestOptions).path === "/health") startedBefore = started;

@@ -40,7 +40,8 @@ describe.for([
   const recorded = (name: string): Buffer => gunzipSync(readFileSync(join(folder, `${name}.gz`)));
   const numberOf = (name: string): string =>
     new RegExp(`"${name}":(\\d+)`).exec(String(recorded("hashkv.json")))?.[1] ?? "";
-  const [clusterId, leaderId] = [BigInt(numberOf("cluster_id")), BigInt(numberOf("member_id"))];
+  const clusterId = BigInt(numberOf("cluster_id"));
+  const leaderId = BigInt(numberOf("member_id"));
   const members = parseMembers(String(recorded("members.json"))) ?? [];
   const learnerId = must(
     members.find(({ isLearner }) => isLearner),

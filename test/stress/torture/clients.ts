@@ -37,7 +37,7 @@ export async function actOnce(
     must(createdIndex !== undefined, `the first registration of ${id} was refused`);
     ledger.registered(token, id, createdIndex);
     if (!random.chance(0.2)) return;
-    // The same again: its success with the same index before the seal (and for proxies), or a refusal.
+    // The same again: its success with the same index before the seal (and for proxies), or a rejection.
     const again = await service.register(token, id, value);
     if (again !== undefined) ledger.registered(token, id, again);
   } else {

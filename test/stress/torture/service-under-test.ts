@@ -9,7 +9,7 @@ export interface Listing {
 
 export interface ServiceUnderTest {
   create(size: number): Promise<string>;
-  /** @returns the member's createdIndex; undefined when it was refused. */
+  /** @returns the member's createdIndex; undefined when it was rejected. */
   register(token: string, id: string, value: string): Promise<number | undefined>;
   /** @returns undefined for an unknown token. */
   list(token: string): Promise<Listing | undefined>;

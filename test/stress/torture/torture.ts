@@ -39,7 +39,8 @@ const KILL_AT_START = 8;
 /** @throws Error with the seed and the round, and what was not true. */
 export async function torture({ start, seed, rounds, onRound }: TortureOptions): Promise<TortureSummary> {
   const random = seededRandom(seed);
-  const [ledger, nodes] = [new Ledger(), new Nodes()];
+  const ledger = new Ledger();
+  const nodes = new Nodes();
   const waiters: Waiter[] = [];
   const folder = await mkdtemp(join(tmpdir(), "quorate-torture-"));
   let round = 0;

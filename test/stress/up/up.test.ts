@@ -60,7 +60,8 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
 
   test("--rm deletes only the cluster's own files from a --data-dir, whatever its name", async () => {
     const scratch = useScratch();
-    const [real, link] = [join(scratch, "real"), join(scratch, "a #1?")];
+    const real = join(scratch, "real");
+    const link = join(scratch, "a #1?");
     mkdirSync(real);
     symlinkSync(real, link);
     const command = `: > '${link}/notes.txt'; '${QUORATE}' up --kill infra1/x; '${QUORATE}' up --kill infra1`;

@@ -26,7 +26,8 @@ export async function makeAuthority(lab: Lab): Promise<Authority> {
     ca,
     issue: async (file, names, own = `/CN=${file}`) => {
       const at = (ending: string): string => join(lab.dir, `${file}.${ending}`);
-      const [key, cert] = [at("key"), at("pem")];
+      const key = at("key");
+      const cert = at("pem");
       writeFileSync(at("ext"), `subjectAltName=${names.join(",")}\nextendedKeyUsage=serverAuth,clientAuth\n`);
       const request = ["req", ...NEW_KEY, "-subj", own, "-keyout", key, "-out", at("csr")];
       await lab.ok("openssl", request);

@@ -236,7 +236,8 @@ export class Cluster {
 
   async #place(kind: EtcdBinaries, disk?: SmallDisk): Promise<Omit<ClusterMember, "program">> {
     const name = `${kind.version.replaceAll(".", "-")}-${++this.#numbers}`;
-    const [clientPort, listenPeerPort] = [await freePort(), await freePort()];
+    const clientPort = await freePort();
+    const listenPeerPort = await freePort();
     const peerPort = await this.links.advertise(name, listenPeerPort);
     return {
       name,

@@ -153,7 +153,8 @@ export async function dataGoesInAndOut(
   etcd: EtcdBinaries,
   members: readonly Member[],
 ): Promise<void> {
-  const [first, last] = [members[0]?.clientUrl ?? "", members.at(-1)?.clientUrl ?? ""];
+  const first = members[0]?.clientUrl ?? "";
+  const last = members.at(-1)?.clientUrl ?? "";
   const value = `written through ${first}`;
   // The caller may just have killed the leader.
   await allHealthy(members);

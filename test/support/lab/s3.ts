@@ -9,7 +9,8 @@ import type { Program } from "./program.ts";
 
 export const seaweedfs = findProgram("weed");
 
-const [ACCESS_KEY, SECRET_KEY] = ["test-access-key", "test-secret-key"];
+const ACCESS_KEY = "test-access-key";
+const SECRET_KEY = "test-secret-key";
 
 export interface S3Server {
   /** `s3://backups`, an empty bucket. */

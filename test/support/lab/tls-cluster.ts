@@ -22,7 +22,8 @@ export async function startTlsCluster(
   const all = ports.map(([, peerPort], at) => `m${at}=https://127.0.0.1:${peerPort}`).join(",");
   const start = (at: number, own: readonly string[]): TlsMember => {
     const [[command = "", ...first] = [], [port, peerPort] = [0, 0]] = [commands[at], ports[at]];
-    const [clients, peers] = [`127.0.0.1:${port}`, `https://127.0.0.1:${peerPort}`];
+    const clients = `127.0.0.1:${port}`;
+    const peers = `https://127.0.0.1:${peerPort}`;
     // With both schemes on one address, etcd 3.4 sometimes exits with "RegisterService after Server.Serve".
     const plain = first[0] === "node" ? `,http://${clients}` : "";
     const listen = ["--listen-client-urls", `https://${clients}${plain}`, "--listen-peer-urls", peers];

@@ -113,7 +113,7 @@ export class AttackRunner {
     try {
       const running = await startVictim(lab, kind, { ...this.#options, needsCopy: needsCopy(name) });
       // Code that has not warmed up would make the quiet period look slow, and the attack harmless.
-      // The limits of `--public` would refuse that many requests.
+      // The limits of `--public` would reject that many requests.
       if (kind !== "service" && kind !== "filled-public") await warmUp(running.probe);
       const quietMs = Math.min(seconds, QUIET_SECONDS_MAX) * 1000;
       await measureLatency(running.probe, Promise.all([sleep(quietMs / 4), settles(running.programs)]));

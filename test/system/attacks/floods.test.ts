@@ -1,4 +1,4 @@
-/** Sends one request of each flood, to show that `npm run attacks` measures handlers and not refusals. */
+/** Sends one request of each flood, to show that `npm run attacks` measures handlers and not rejections. */
 import { expect, test } from "vitest";
 import { openLab } from "#test/support/lab/lab.ts";
 import { FLOODS } from "./floods/floods.ts";

@@ -87,9 +87,11 @@ async function copyPackage(lab: Lab, checkout: string): Promise<string> {
 
 /** The ordinary client reads its own token over HTTP and DNS. */
 async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<RunningVictim> {
-  const [port, dnsPort] = [await freePort(), await freePort()];
+  const port = await freePort();
+  const dnsPort = await freePort();
   const listen = [`--listen-http=${urlOf(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
-  const [tlsPort, redirectPort] = [await freePort(), await freePort()];
+  const tlsPort = await freePort();
+  const redirectPort = await freePort();
   if (flags.includes("--public")) {
     const { certFile, keyFile } = await selfSigned(lab.dir, ["discovery.test"], 1, silentLogger);
     listen.push(

@@ -21,7 +21,9 @@ let started: Promise<Urls> | undefined;
 
 async function start(): Promise<Urls> {
   if (quorateNode.type === "missing") throw new Error(quorateNode.reason);
-  const [peerPort, clientPort, tlsPort] = [await freePort(), await freePort(), await freePort()];
+  const peerPort = await freePort();
+  const clientPort = await freePort();
+  const tlsPort = await freePort();
   const urls = { http: `http://127.0.0.1:${clientPort}`, https: `https://127.0.0.1:${tlsPort}` };
   const flags = [
     `--initial-cluster=infra1=http://127.0.0.1:${peerPort}`,

@@ -177,7 +177,8 @@ test("on a phone the discovery URL is above the fold, and commands scroll", asyn
 });
 
 test("the /new form asks for a key, and shows the owner key once", async (context) => {
-  const [file, key] = [`${temporaryFolder()}/keys`, "0123456789abcdef"];
+  const file = `${temporaryFolder()}/keys`;
+  const key = "0123456789abcdef";
   writeFileSync(file, `team-a ${key}`);
   const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
   onTestFinished(() => guarded.close());

@@ -16,7 +16,8 @@ import { DEPLOY, deployed } from "./files.ts";
 const QUORATE = "192.0.2.53";
 const SERVER = "192.0.2.1";
 const MEMBER = "10.0.1.10";
-const [DELEGATED, FORWARDED] = ["d.example.com", "discovery.internal"];
+const DELEGATED = "d.example.com";
+const FORWARDED = "discovery.internal";
 
 interface Kind {
   readonly program: string;

@@ -190,12 +190,14 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
 
 test("doctor finds a member's settings and data that conflict with the running cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const [one, two] = [await startLoner(lab, etcd, "one"), await startLoner(lab, etcd, "two")];
+  const one = await startLoner(lab, etcd, "one");
+  const two = await startLoner(lab, etcd, "two");
   const own = `http://127.0.0.1:${await freePort()}`;
   const fresh = join(lab.dir, "fresh");
   const told = (name: string, ...members: readonly string[]): string[] =>
     nodeOf(name, fresh, own, "--initial-cluster", [`new=${own}`, ...members].join(","));
-  const [first, second] = [`one=${one.peerUrl}`, `two=${two.peerUrl}`];
+  const first = `one=${one.peerUrl}`;
+  const second = `two=${two.peerUrl}`;
 
   expect(await findingsOf(lab, told("new", first, second))).toEqual({
     clusters_differ: containing("were started with different member lists"),
@@ -256,12 +258,15 @@ async function makePair(
 
 test("doctor finds misnamed, expired and untrusted peer certificates", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const [good, misnamed, expired, foreign] = [
-    await makePair(lab, "pki", ["--hosts=127.0.0.1"]),
-    await makePair(lab, "pki", ["--hosts=10.9.9.9"]),
-    await makePair(lab, "pki", ["--hosts=127.0.0.1", "--validity=1d"], wrongClock(lab, -9 * DAY_MS)),
-    await makePair(lab, "others", ["--hosts=127.0.0.1"]),
-  ];
+  const good = await makePair(lab, "pki", ["--hosts=127.0.0.1"]);
+  const misnamed = await makePair(lab, "pki", ["--hosts=10.9.9.9"]);
+  const expired = await makePair(
+    lab,
+    "pki",
+    ["--hosts=127.0.0.1", "--validity=1d"],
+    wrongClock(lab, -9 * DAY_MS),
+  );
+  const foreign = await makePair(lab, "others", ["--hosts=127.0.0.1"]);
   const served = join(lab.dir, "served");
   const serve = (pair: string): void => {
     copyFileSync(`${pair}.key`, `${served}.key`);
@@ -274,7 +279,9 @@ test("doctor finds misnamed, expired and untrusted peer certificates", async (co
     `--peer-trusted-ca-file=${join(lab.dir, "pki/ca.pem")}`,
   ];
   serve(good);
-  const [clientPort, peerPort, ownPort] = [await freePort(), await freePort(), await freePort()];
+  const clientPort = await freePort();
+  const peerPort = await freePort();
+  const ownPort = await freePort();
   const [peerUrl, own] = [peerPort, ownPort].map((port) => `https://127.0.0.1:${port}`);
   const clientUrl = `http://127.0.0.1:${clientPort}`;
   const program = lab.start("one", etcd.etcd, [

@@ -16,7 +16,8 @@ const codes = async (command: readonly string[]): Promise<string[]> => codesOf(a
 test("doctor shows only the refusals since a token became complete", async (context) => {
   const [lab] = openLab(context, etcd35);
   const service = await Quorate.start(lab);
-  const [url, peerUrl] = [await service.newToken("size=1"), await freeUrl()];
+  const url = await service.newToken("size=1");
+  const peerUrl = await freeUrl();
   for (const value of ["early=nonsense", `a=${peerUrl}`, `a=${peerUrl}`])
     await service.curl("-X", "PUT", "-d", `value=${value}`, `${url}/1`);
   expect((await examine([url])).filter(({ code }) => code === "registration_refused")).toMatchObject([

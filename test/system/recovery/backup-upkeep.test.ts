@@ -141,7 +141,8 @@ test("a rehearsal with production's secret and destination leaves production's b
   expect(list(2)).not.toEqual([]);
   await awaitHealthy(cluster);
 
-  const [file, from] = [join(lab.dir, "snapshot.db"), `--from=${cluster.backups}`];
+  const file = join(lab.dir, "snapshot.db");
+  const from = `--from=${cluster.backups}`;
   const doubt = /may only be a copy.*choose with --\w+ (\S+) for generation 1/s;
   expectExit(
     await cluster.operate("up", "--restore=latest", `--backup-to=${cluster.backups}`, "--exec=true"),

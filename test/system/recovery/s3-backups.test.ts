@@ -35,7 +35,8 @@ test.for([
   async ([, found], context) => {
     const [lab, [[etcd, utility], weed]] = openLab(context, both(both(found, etcdutl), seaweedfs));
     const [service, s3] = await Promise.all([Quorate.start(lab), startS3(lab, weed)]);
-    const [joinUrl, to] = [await service.newSignedToken(), `${s3.bucket}/etcd/`];
+    const joinUrl = await service.newSignedToken();
+    const to = `${s3.bucket}/etcd/`;
     const env = { ...s3.env, QUORATE_BACKUP_TO: to, QUORATE_BACKUP_INTERVAL: "2s", QUORATE_BACKUP_KEEP: "3" };
     const members = await Promise.all(
       ["a", "b", "c"].map((name) => startMember(lab, underJoin(etcd, joinUrl), { name, flags: [], env })),
@@ -61,7 +62,8 @@ test.for([
     // Retention would otherwise remove the backup between its listing and its download.
     for (const { program } of members) await program.stop("SIGKILL");
 
-    const [file, dataDir] = [join(lab.dir, "snapshot.db"), join(lab.dir, "restored")];
+    const file = join(lab.dir, "snapshot.db");
+    const dataDir = join(lab.dir, "restored");
     expect(await backup(file)).toMatch(/^Backup of 20\S+Z saved at /);
     await lab.ok(utilityOf(etcd, utility), ["snapshot", "restore", file, "--data-dir", dataDir]);
     const restored = await startMember(lab, etcd, { name: "default", dataDir, flags: [] });

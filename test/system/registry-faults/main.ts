@@ -51,7 +51,8 @@ async function record(site: Site, load: Load, options: RunOptions): Promise<Hist
   const etcds = [etcd34, etcd35, etcd36, etcd37].flatMap((found) =>
     found.type === "found" ? found.value : [],
   );
-  const [loading, probing] = [new AbortController(), new AbortController()];
+  const loading = new AbortController();
+  const probing = new AbortController();
   const measured = storeOutages(
     site.stores.map(({ url }) => url),
     probing.signal,

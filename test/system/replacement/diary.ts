@@ -85,7 +85,8 @@ export class Diary {
    * @param act Causes the event, and returns the machines that must then make up the cluster.
    */
   async record(name: string, act: () => Promise<readonly Host[]>): Promise<readonly Host[]> {
-    const [startMs, written] = [Date.now(), this.writes.length];
+    const startMs = Date.now();
+    const written = this.writes.length;
     const hosts = await act();
     await this.#fleet.settle(hosts);
     const healthyMs = Date.now() - startMs;

@@ -199,7 +199,8 @@ export class Fleet {
     const url = `${this.urlOf(host, 2380)}/members`;
     if (!this.isDerived) return JSON.parse(await this.#curl(url)) as ListedMember[];
     // The peer port takes only a machine's certificate, and only from that machine's address.
-    const [ca, identity] = [`${host.dataDir}/agent/tls/peer-ca.pem`, `${host.dataDir}/agent/tls/peer.pem`];
+    const ca = `${host.dataDir}/agent/tls/peer-ca.pem`;
+    const identity = `${host.dataDir}/agent/tls/peer.pem`;
     const args = ["-fsS", "--http1.1", "--max-time", "20", "--cacert", ca, "--cert", identity, url];
     return JSON.parse(await this.#lab.ok("curl", args, { place: host })) as ListedMember[];
   }

@@ -71,7 +71,8 @@ test("a newcomer does not replace a member that runs a tenth of the time and onl
 
 test("a newcomer does not replace a follower or leader that it alone cannot reach", async (context) => {
   const { etcd, fleet, leader, victim, before } = await open(context);
-  const [first, second] = [await fleet.provision(etcd, HASTY), await fleet.provision(etcd, HASTY)];
+  const first = await fleet.provision(etcd, HASTY);
+  const second = await fleet.provision(etcd, HASTY);
   await Promise.all([first.dropFrom([victim]), second.dropFrom([leader])]);
   // Without the leader, the second machine cannot verify any member, and so never opens the member API.
   const [exit] = await Promise.all([

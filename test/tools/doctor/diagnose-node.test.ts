@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { codesOf, commandOf, examine, folderWith, freeUrl } from "./support.ts";
 
-const [peerUrl, clientUrl, otherUrl] = [await freeUrl(), await freeUrl(), await freeUrl()];
+const peerUrl = await freeUrl();
+const clientUrl = await freeUrl();
+const otherUrl = await freeUrl();
 const MEMBER = { name: "a", dataDir: "@DIR@/data", peerUrl, clientUrl };
 const command = (...flags: readonly string[]): string[] =>
   commandOf({ ...MEMBER, dataDir: folderWith() }, ...flags);

@@ -93,7 +93,8 @@ test.for([0, 2379])("twenty plans made at once with --port %i share no port", as
 });
 
 test("a claimed port stays reserved while nothing listens on it, until it is released", async () => {
-  const [first, second] = [new PortClaims(), new PortClaims()];
+  const first = new PortClaims();
+  const second = new PortClaims();
   onTestFinished(() => second.release());
   const port = await first.take("member", await freePorts(2), "infra1");
   await expect(second.take("member", port, "infra1")).rejects.toMatchObject({ code: "port_taken" });

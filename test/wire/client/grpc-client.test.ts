@@ -127,7 +127,7 @@ test("a call without a response is reset at its deadline", async () => {
   expect(await resetCode).toBe(8);
 });
 
-test("a refused stream is retried even if the method is not repeatable", async () => {
+test("a rejected stream is retried even if the method is not repeatable", async () => {
   const client = await clientOf((stream, turn) => {
     if (turn === 0) stream.close(7);
     else reply(stream, framed("hello"));

@@ -87,7 +87,8 @@ test("credentials follow a redirect only within their origin", async () => {
     if (request.url === "/") response.end(request.headers.authorization);
     else response.writeHead(307, { Location: request.url === "/away" ? other.href : "/" }).end();
   };
-  const [url, other] = [await serve(echo), await serve(echo)];
+  const url = await serve(echo);
+  const other = await serve(echo);
   const request = { method: "GET", headers: { Authorization: "secret" } } as const;
   expect((await client().request(new URL("/near", url), request)).body).toBe("secret");
   expect((await client().request(new URL("/away", url), request)).body).toBe("");

@@ -42,11 +42,12 @@ describe("HttpClient with a proxy", () => {
     );
   });
 
-  test("tunnels HTTPS requests with CONNECT, and reports a refused tunnel", async () => {
+  test("tunnels HTTPS requests with CONNECT, and reports a rejected tunnel", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const files = await selfSigned(folder, ["discovery.internal"], 1, silentLogger);
-    const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
+    const cert = readFileSync(files.certFile);
+    const key = readFileSync(files.keyFile);
     const service = await listen(
       createSecureServer({ cert, key }, (request, response) => request.pipe(response)),
     );

@@ -179,11 +179,9 @@ test("revoking a certificate also revokes the ones that it was renewed from", ()
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
   const other = only(issue(authority, folder, "infra2").certFile);
-  const [first, second, third] = [
-    only(certFile),
-    renewCertificate(authority, certFile, NOW),
-    renewCertificate(authority, certFile, NOW),
-  ];
+  const first = only(certFile);
+  const second = renewCertificate(authority, certFile, NOW);
+  const third = renewCertificate(authority, certFile, NOW);
   revoke(authority, [second], NOW);
   expect([first, second, third, other].map((each) => isRevoked(authority, each))).toEqual([
     true,
@@ -203,7 +201,8 @@ test("revoking a certificate also revokes the ones that it was renewed from", ()
 });
 
 test("a revoked certificate cannot be renewed, and a CA revokes only certificates that it issued", () => {
-  const [folder, other] = [emptyFolder(), emptyFolder()];
+  const folder = emptyFolder();
+  const other = emptyFolder();
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
   const certificate = only(certFile);
@@ -243,7 +242,8 @@ test("the CA carries the entries of a crl.pem over to crl.der, and keeps both cu
   const authority = authorityIn(folder);
   const first = only(issue(authority, folder, "first").certFile);
   revoke(authority, [first], NOW);
-  const [der, pem] = [join(folder, "crl.der"), join(folder, "crl.pem")];
+  const der = join(folder, "crl.der");
+  const pem = join(folder, "crl.pem");
   appendFileSync(pem, `-----BEGIN X509 CRL-----\n${readFileSync(der, "base64")}\n-----END X509 CRL-----\n`);
   rmSync(der);
   expect(isRevoked(authority, first)).toBe(true);

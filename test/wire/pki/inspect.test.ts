@@ -87,7 +87,8 @@ test.for(["8e9e05c52164694d.dns1.zone", "e9e05c52164694d-client.dns1.zone."])(
 
 test("inspectFile reports a key that is world-readable or does not match", () => {
   const { folder, issue } = make();
-  const [one, two] = [issue("one"), issue("two")];
+  const one = issue("one");
+  const two = issue("two");
   copyFileSync(join(folder, "one.key"), join(folder, "two.key"));
   chmodSync(join(folder, "one.key"), 0o644);
   expect([codes(one), codes(two)]).toEqual([["key_readable"], ["key_differs"]]);

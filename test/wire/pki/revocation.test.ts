@@ -12,7 +12,8 @@ const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(read
 describe.skipIf(!HAS_OPENSSL)("a revocation list (needs openssl)", () => {
   test("in PEM or DER rejects only the listed certificates", async () => {
     const authority = makeAuthority();
-    const [good, bad] = [authority.issue("good"), authority.issue("bad")];
+    const good = authority.issue("good");
+    const bad = authority.issue("bad");
     const { pem, der } = authority.revoke(bad);
     for (const file of [pem, der]) {
       const revoked = await openRevocations(file, silentLogger);

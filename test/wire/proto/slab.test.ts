@@ -17,7 +17,8 @@ test("Slab copies stay intact when later copies are made", () => {
 
 test("short Slab copies share a buffer, and long ones get their own", () => {
   const slab = new Slab(128);
-  const [a, b] = [slab.copy(new Uint8Array(16)), slab.copy(new Uint8Array(16))];
+  const a = slab.copy(new Uint8Array(16));
+  const b = slab.copy(new Uint8Array(16));
   expect(a.buffer).toBe(b.buffer);
   expect(slab.copy(new Uint8Array(17)).buffer.byteLength).toBe(17);
   expect(slab.copy(new Uint8Array(0))).toHaveLength(0);

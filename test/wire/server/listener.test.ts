@@ -148,7 +148,8 @@ describe("a listener without TLS", () => {
     // Only the wait for the first bytes stops. node:http times the headers with its own clock.
     stopClock("setTimeout", "clearTimeout");
     const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
-    const [silent, slow] = [wire(listener), wire(listener)];
+    const silent = wire(listener);
+    const slow = wire(listener);
     slow.socket.write("GET / HTTP/1.1\r\nHost");
     expect(await slow.closed).toContain("408 Request Timeout");
     vi.advanceTimersByTime(50);
@@ -315,7 +316,9 @@ describe("closing a listener", () => {
         }
       },
     });
-    const [idle, silent, busy] = [wire(listener), wire(listener), wire(listener)];
+    const idle = wire(listener);
+    const silent = wire(listener);
+    const busy = wire(listener);
     idle.socket.write(GET.replace("/a", "/idle"));
     await idle.until(/done/);
     busy.socket.write(GET);
@@ -462,7 +465,8 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
 
   test("times out a partial or missing handshake", async () => {
     const { listener } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
-    const [half, silent] = [wire(listener), wire(listener)];
+    const half = wire(listener);
+    const silent = wire(listener);
     half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
     await Promise.all([half.closed, silent.closed]);
     expect(listener.rejected.map(({ error }) => error)).toEqual([

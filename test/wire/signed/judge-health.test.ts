@@ -101,7 +101,7 @@ test.for<object>([
   { members: [{ id: "a1", state: "fine" }] },
   { members: [{ id: "a1", state: "up", version: "3.5 $(id)" }] },
   { members: [{ id: "a1", state: "up", certificate: { from: 0, until: 9e15 } }] },
-])("a report whose health has %j is refused", (found) => {
+])("a report whose health has %j is rejected", (found) => {
   expect(() => parseMessage(JSON.stringify(reportOf(found)))).toThrow("the message's");
 });
 

@@ -22,7 +22,7 @@ test.each([
   ],
   ["another token's message", new TokenKey().sign(DESCRIPTOR), "the key of another token"],
   ["a message without a signature", { ...envelope, signature: undefined }, "has no signature"],
-])("%s is refused", (_, value, problem) => {
+])("%s is rejected", (_, value, problem) => {
   expect(() => verifyMessage(key.token, value)).toThrow(problem);
 });
 

@@ -113,7 +113,8 @@ test("the oldest event stream ends when a limit is reached, and all end when the
   const streams = new EventStreams({ ...options, streamsMax: 3, topicStreamsMax: 2 });
   const open = (topic: string): ReturnType<typeof reading> =>
     reading(streams.open(topic, "", changeable(topic).look, opened));
-  const [a1, a2] = [open("a"), open("a")];
+  const a1 = open("a");
+  const a2 = open("a");
   await a1();
   open("a");
   expect(await a1()).toBeUndefined();

@@ -28,7 +28,7 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
       const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
       const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
       syncPath(dataDir);
-      // The log goes first. After a crash, a database without a log is refused, but a log alone would start.
+      // The log goes first. After a crash, a database without a log is rejected, but a log alone would start.
       if (walTo !== undefined) moveDurably(wal, walTo);
       moveDurably(member, join(folder, "member"));
       logger.warn("moved this member's data aside", { reason, to: folder, "wal-to": walTo });

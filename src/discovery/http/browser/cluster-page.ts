@@ -93,7 +93,8 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
 /** Has the same sections as the page of a bootstrap, so that a live update can replace them. */
 function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const { cluster } = view;
-  const [voters, size] = [currentVoters(cluster).length, wantedSizeOf(cluster)];
+  const voters = currentVoters(cluster).length;
+  const size = wantedSizeOf(cluster);
   const [tone, label] = healthLabel(health);
   const title = `The cluster is ${label.toLowerCase()}`;
   const detail = html`${voters} of ${plural(size, "member")} ${isFollowed(cluster) ? "joined" : "registered"}. ${ageText(cluster, health, view.now)}`;
@@ -298,7 +299,7 @@ ${copyable(command, "Copy the doctor command")}
 }
 
 function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup | undefined {
-  // `removeMember` refuses deletions once a v3 member is waiting.
+  // `removeMember` rejects deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
   const items = sortByName(fitting(cluster.members, ({ name }) => name + discoveryUrl)).map(

@@ -116,7 +116,7 @@ function sizeField({ maxSize }: ServeOptions, refused: RefusedForm | undefined):
   })}</fieldset>${errorOf("size", refused)}`;
 }
 
-/** A refused form never repeats the key. Password managers expect a user name. */
+/** A rejected form never repeats the key. Password managers expect a user name. */
 function keyField(refused: RefusedForm | undefined): Markup {
   return html`<div class="fields">
 <input autocomplete="username" value="quorate" hidden>

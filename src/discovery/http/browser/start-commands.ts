@@ -92,7 +92,7 @@ export function startMethods(cluster: Cluster, context: CommandContext): readonl
   const local = missingLocalMembers(cluster, known);
   const launches = urlLaunches(cluster, context, known);
   const here = local && { label: "This machine", hint: TOGETHER, offers: together(launches, local) };
-  // The service refuses other machines once a member advertises loopback.
+  // The service rejects other machines once a member advertises loopback.
   const apart = here && known.length > 0 ? undefined : severalMachines(cluster, context, known, launches);
   const dns = throughDns(cluster, context, known, local);
   if (here && isLocalService(context))

@@ -95,7 +95,8 @@ export function renderScanNotice({ tokens, count, isReading, readAt }: Attention
 }
 
 export function statusBadge(cluster: Cluster, now: number): Markup {
-  const [kind, health] = [problemOf(cluster, now)?.kind, healthOf(cluster, now)];
+  const kind = problemOf(cluster, now)?.kind;
+  const health = healthOf(cluster, now);
   if (health !== undefined && (health.state !== "healthy" || kind === undefined))
     return badge(...healthLabel(health));
   if (kind === "fault") return badge("bad", "Problem");
@@ -111,7 +112,8 @@ function tableOf(view: ListView): Markup {
 
 function renderRow(cluster: Cluster, { root, now, links }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
-  const [hash, name] = [tokenHash(cluster.token), label ?? domain];
+  const hash = tokenHash(cluster.token);
+  const name = label ?? domain;
   const reason = truncate(problemOf(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
   const { state, checkedAt } = healthOf(cluster, now) ?? {};
   const age =

@@ -71,7 +71,8 @@ async function transfer(
   { isLive, onProgress, beforePublish }: CopyOptions,
 ): Promise<Inventory> {
   const jump = isLive ? INDEX_JUMP : 0;
-  const [sent, stored] = [new Inventory(), new Inventory()];
+  const sent = new Inventory();
+  const stored = new Inventory();
   for await (const { state, index } of source.tokens()) {
     await target.add({ state, index: index + jump });
     sent.add(state);

@@ -1,5 +1,5 @@
 /**
- * Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends refuse it.
+ * Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends reject it.
  * Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
  */
 
@@ -117,7 +117,8 @@ export class EtcdTarget implements CopyTarget {
     meta: Meta | { readonly unfinishedCopy: string },
     others: readonly Operation[],
   ): Promise<void> {
-    const [key, value] = [this.#place.layout.meta, JSON.stringify(meta)];
+    const key = this.#place.layout.meta;
+    const value = JSON.stringify(meta);
     await this.#place.txn({ compare: this.#fence(), success: [{ type: "put", key, value }, ...others] });
     // The value decides, because a repeated transaction fails if its first attempt was applied.
     const [stored] = (await this.#place.range({ key })).pairs;

@@ -58,7 +58,8 @@ export class Batcher<Item, Result> {
   }
 
   #take(): Queued<Item, Result>[] {
-    let [count, total] = [0, 0];
+    let count = 0;
+    let total = 0;
     for (const { bytes } of this.#queue) {
       total += bytes;
       if (count === BATCH_ITEMS_MAX || (count > 0 && total > BATCH_BYTES_MAX)) break;

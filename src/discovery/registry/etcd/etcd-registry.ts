@@ -293,7 +293,8 @@ export class EtcdRegistry implements Registry {
     const reader = this.#reader;
     const old = reader.decode(token, event.previous, event.modRevision - 1);
     const current = reader.decode(token, event.type === "put" ? event : undefined, event.modRevision);
-    const [before, after] = [clusterIn(old.record), clusterIn(current.record)];
+    const before = clusterIn(old.record);
+    const after = clusterIn(current.record);
     const isUnused =
       after?.kind === "minted" && current.record?.index === after.createdIndex && event.isCreation;
     if (!isUnused) reader.remember(token, current);
@@ -312,7 +313,8 @@ export class EtcdRegistry implements Registry {
   /** Checks that the cluster answers and that the watch has delivered its last change. */
   async #probe(): Promise<void> {
     const { layout, timers } = this.#link;
-    const [startedAt, published] = [timers.now(), this.index];
+    const startedAt = timers.now();
+    const published = this.index;
     const { ranges, revision } = await this.#link.probe(
       [layout.meta, layout.updated].map((key) => ({ key })),
     );
@@ -320,13 +322,15 @@ export class EtcdRegistry implements Registry {
     await timers.nextTurn();
     if (this.#isClosed) return;
     const [meta, updated] = ranges.map(({ pairs }) => pairs[0]);
-    const [{ serialBase }, position] = [parseMeta(meta), updated?.modRevision ?? 0];
+    const { serialBase } = parseMeta(meta);
+    const position = updated?.modRevision ?? 0;
     // The cluster's revision can hide a restore, after `--bump-revision` or the writes of its other users.
     if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
     this.#link.probeSucceeded();
     this.#feed.check(position);
     if (!this.#feed.isRunning || serialBase !== this.#serialBase) {
-      [this.#serialBase, this.#updated] = [serialBase, position];
+      this.#serialBase = serialBase;
+      this.#updated = position;
       this.#feed.start(revision);
       this.#dropCaches(revision);
       this.usage.reset();

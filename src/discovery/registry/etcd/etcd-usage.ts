@@ -80,7 +80,8 @@ export class EtcdUsage extends Usage {
   }
 
   #count({ record, bytes }: Pick<TokenVersion, "record" | "bytes">, sign: 1 | -1): void {
-    const [cluster, stats] = [clusterIn(record), this.#stats];
+    const cluster = clusterIn(record);
+    const stats = this.#stats;
     this.count(record?.state, sign);
     this.#stats = {
       clusters: stats.clusters + (cluster === undefined ? 0 : sign),
@@ -119,7 +120,8 @@ export class EtcdUsage extends Usage {
   async #measure(revision: number): Promise<void> {
     const { keyspace, layout } = this.#link;
     // etcd commits its file a moment after a write, so the writes of the last interval still count.
-    [this.#unmeasured, this.#recent] = [this.#recent, 0];
+    this.#unmeasured = this.#recent;
+    this.#recent = 0;
     if (keyspace.space === undefined) return;
     // An outage is the probe's to report. If etcd denies its status, the tallies remain.
     this.#measured = await keyspace.space(CALL_TIMEOUT_MS).catch(() => this.#measured);

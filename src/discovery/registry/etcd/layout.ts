@@ -94,7 +94,8 @@ export class Layout {
 
   /** Returns the writes that replace a token's record and its pointers. The record's own write comes first. */
   operations(token: Token, before: TokenRecord | undefined, after: TokenRecord | undefined): Operation[] {
-    const [old, wanted] = [this.pointers(before?.state), this.pointers(after?.state)];
+    const old = this.pointers(before?.state);
+    const wanted = this.pointers(after?.state);
     const own = this.token(token, before ?? after);
     return [
       after === undefined

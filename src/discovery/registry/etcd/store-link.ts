@@ -148,7 +148,8 @@ export class StoreLink {
   }
 
   async #measure<T extends { readonly revision: number }>(kind: string, call: Promise<T>): Promise<T> {
-    const [startedAt, known] = [this.timers.now(), this.#revision];
+    const startedAt = this.timers.now();
+    const known = this.#revision;
     try {
       const result = await call;
       this.#failedProbes = 0;

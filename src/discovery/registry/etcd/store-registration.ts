@@ -1,5 +1,5 @@
 /**
- * Stores a registration in two writes. A complete token refuses a voting member that has already received its response,
+ * Stores a registration in two writes. A complete token rejects a voting member that has already received its response,
  * but a front end can die between the commit and that response. The first write therefore stores the response as lost,
  * which lets the member retry at another front end. The second write corrects that once the response is on its way.
  */

@@ -132,7 +132,8 @@ export class TokenReader {
   decode(token: Token, pair: Pair | undefined, revision: number): TokenVersion {
     if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
     const { modRevision, value } = pair;
-    const [cached, sent] = [this.cached(token), this.#pinned.get(token)?.sent];
+    const cached = this.cached(token);
+    const sent = this.#pinned.get(token)?.sent;
     const known = cached?.modRevision === modRevision ? cached : sent?.value === value ? sent : undefined;
     return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }

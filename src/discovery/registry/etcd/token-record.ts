@@ -10,7 +10,7 @@ import { parseJsonObject } from "#lib/json-object.ts";
 import { type Check, isText, listOf, objectWith, oneOf, optional } from "#lib/json-shape.ts";
 import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
-/** Raise this only for a change that older front ends would misread. They then refuse the value. */
+/** Raise this only for a change that older front ends would misread. They then reject the value. */
 export const FORMAT = 1;
 /** The index of a token without a record. Every event has a higher one. */
 export const BASE_INDEX = 1;
@@ -65,7 +65,7 @@ const signed = objectWith({
 });
 
 const cluster = objectWith({
-  // An older front end refuses the kind `signed`. It would let anybody change a custom token.
+  // An older front end rejects the kind `signed`. It would let anybody change a custom token.
   kind: oneOf("minted", "signed", "custom"),
   size: Number.isSafeInteger,
   createdIndex: Number.isSafeInteger,

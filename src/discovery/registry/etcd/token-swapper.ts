@@ -110,7 +110,8 @@ export class TokenSwapper {
     record: TokenRecord,
   ): { txn: Txn; bytes: number; weight: number; claim: string | undefined; hash: string | undefined } {
     const { layout } = this.#link;
-    const [before, after] = [clusterIn(base.record), clusterIn(record)];
+    const before = clusterIn(base.record);
+    const after = clusterIn(record);
     const success = layout.operations(token, base.record, record);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);

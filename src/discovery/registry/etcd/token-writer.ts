@@ -154,7 +154,8 @@ function decideAll(
   stored: TokenState,
   lastIndex: number,
 ): { state: TokenState; index: number; answers: ((index: number) => void)[] } {
-  let [state, index] = [stored, lastIndex];
+  let state = stored;
+  let index = lastIndex;
   const answers = updates.map(({ decide, reject }) => {
     try {
       const { result, states = [], events = 0 } = decide(state, index + 1);

@@ -68,7 +68,8 @@ export async function isServed(registry: string): Promise<boolean> {
 }
 
 function isSameFile(one: string, other: string): boolean {
-  const [a, b] = [statSync(one), statSync(other)];
+  const a = statSync(one);
+  const b = statSync(other);
   return a.ino === b.ino && a.dev === b.dev;
 }
 

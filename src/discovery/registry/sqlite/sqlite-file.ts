@@ -148,6 +148,7 @@ export function checkIntegrity(db: Database.Database, path: string, bytesMax = C
          coalesce((SELECT removed_index FROM removed_members ORDER BY rowid DESC LIMIT 1), 0)) AS seen`,
     )
     .get();
-  const [kept, seen] = [highest?.kept ?? 0, highest?.seen ?? 0];
+  const kept = highest?.kept ?? 0;
+  const seen = highest?.seen ?? 0;
   if (kept < 1 || seen > kept) damaged(`its last index is ${kept}, but it contains event ${seen}`);
 }

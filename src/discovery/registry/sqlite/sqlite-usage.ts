@@ -31,7 +31,8 @@ export class SqliteUsage extends Usage {
     this.#measuredAt = performance.now();
     try {
       const read = (name: string): number => Number(this.#db.pragma(name, { simple: true }));
-      const [pages, pageBytes] = [read("page_count"), read("page_size")];
+      const pages = read("page_count");
+      const pageBytes = read("page_size");
       const { bavail, bsize } = statfsSync(dirname(this.#db.name));
       const used = (pages - read("freelist_count")) * pageBytes;
       this.#space = { capacity: pages * pageBytes + bavail * bsize, used };

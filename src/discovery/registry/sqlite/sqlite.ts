@@ -176,7 +176,9 @@ export class SqliteStore {
         index >= this.#lastIndex,
         () => `batch up to index ${index} after ${this.#lastIndex}: the index decreased`,
       );
-      let [clusters, complete, members] = [0, 0, 0];
+      let clusters = 0;
+      let complete = 0;
+      let members = 0;
       this.#transact(() => {
         for (const change of changes) {
           if (change.before?.sealedIndex !== undefined) complete--;

@@ -5,7 +5,7 @@ import { banner, verdict } from "#wire/web/status.ts";
 import { textOfKey } from "./key-text.ts";
 import { addressOf, type Content } from "./keys-page.ts";
 
-/** @param returnTo The relative URL to open after signing in. @param refusal Why the last attempt failed. */
+/** @param returnTo The relative URL to open after signing in. @param rejection Why the last attempt failed. */
 export function signInPage(returnTo: string, refusal?: string, name = ""): Content {
   return {
     title: "Sign in",

@@ -153,7 +153,8 @@ export class Ui {
 
   async #signIn(c: UiContext): Promise<Response> {
     const form = await formOf(c);
-    const [name, returnTo] = [form.get("name") ?? "", form.get("place") ?? ""];
+    const name = form.get("name") ?? "";
+    const returnTo = form.get("place") ?? "";
     try {
       const session = sessionOf(c.env.incoming, this.#node.clusterId);
       const password = form.get("password") ?? "";
@@ -234,7 +235,8 @@ export class Ui {
         "These pages are read-only. Start the member with --ui-write to edit keys.",
       );
     const form = await formOf(c);
-    const [key, revision] = [form.get("key") ?? "", Number(form.get("revision"))];
+    const key = form.get("key") ?? "";
+    const revision = Number(form.get("revision"));
     if (!Number.isSafeInteger(revision) || revision < 0)
       return this.#refuse(c, 400, "The form has no valid revision. Reload the key and try again.");
     if (key.length > KEY_LENGTH_MAX) return this.#refuse(c, 400, KEY_TOO_LONG);

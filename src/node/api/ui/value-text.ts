@@ -34,7 +34,8 @@ export function indentedJson(text: string, lengthMax: number): string | undefine
   } catch {
     return undefined;
   }
-  let [result, depth] = ["", 0];
+  let result = "";
+  let depth = 0;
   const newLine = (): string => `\n${"  ".repeat(depth)}`;
   for (const [token] of text.matchAll(JSON_TOKEN)) {
     if (token === "{" || token === "[") depth++;

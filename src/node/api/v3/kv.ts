@@ -98,7 +98,7 @@ export class Kv {
     );
   }
 
-  /** The bytes to reserve before a request runs. A request that is too large is refused, which needs none. */
+  /** The bytes to reserve before a request runs. A request that is too large is rejected, which needs none. */
   #estimate(op: Partial<RequestOp>): number {
     const bytes = this.#bytesOf(op);
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
@@ -165,7 +165,7 @@ export class Kv {
     return this.#node.machine.kv.responseSize().addOp(op).bytes;
   }
 
-  /** Checks permissions first, because the refusal reveals how large a range is. */
+  /** Checks permissions first, because the rejection reveals how large a range is. */
   async #refuse(call: Call, command: V3Command, error: RpcError): Promise<never> {
     const caller = await this.#context.authenticator.callerOf(call);
     checkProposal(this.#node.machine, caller, command);
@@ -232,7 +232,7 @@ export class Kv {
 
   /**
    * Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait.
-   * @throws RpcError unknown if the write was applied, because clients retry after a refusal.
+   * @throws RpcError unknown if the write was applied, because clients retry after a rejection.
    */
   async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Message> {
     const hold = new Hold(this.#node);

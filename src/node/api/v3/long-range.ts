@@ -33,7 +33,8 @@ export async function longRange(
     if (length === undefined || call.startParts === undefined)
       return await hold.build(call, rangePieces(found, header));
     if (length > MESSAGE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
-    const [first, last] = [encoded({ header }), encoded({ more: found.more, count: found.count })];
+    const first = encoded({ header });
+    const last = encoded({ more: found.more, count: found.count });
     call.reservation?.settle(Math.min(found.count * KEY_BYTES, RESPONSE_BYTES_MAX));
     hasStarted = true;
     const write = call.startParts(first.length + length + last.length);

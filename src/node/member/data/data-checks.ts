@@ -18,7 +18,8 @@ const RESTORED_PREFIX = "0000000000000001-";
 export function refuseTwoLogs({ member, wal }: DataPaths): void {
   const inner = join(member, "wal");
   if (!walExists(inner) || !walExists(wal)) return;
-  const [a, b] = [statSync(inner, { bigint: true }), statSync(wal, { bigint: true })];
+  const a = statSync(inner, { bigint: true });
+  const b = statSync(wal, { bigint: true });
   if (a.dev === b.dev && a.ino === b.ino) return;
   throw new EnvironmentError(
     "two_logs",

@@ -94,7 +94,7 @@ export class StreamReader {
     }
   }
 
-  /** @throws the reason if the peer refused the stream. */
+  /** @throws the reason if the peer rejected the stream. */
   async #checkResponse(response: IncomingMessage): Promise<void> {
     const status = response.statusCode ?? 0;
     const version = response.headers["x-server-version"];

@@ -210,7 +210,8 @@ export class AuthStore {
   /** @throws RpcError roleNotFound, permissionNotGranted */
   revokePermission({ role: name, key, rangeEnd }: AuthRoleRevokePermissionRequest): void {
     const role = this.#mustHaveRole(name);
-    const [from, to] = [latin1Of(key), latin1Of(rangeEnd)];
+    const from = latin1Of(key);
+    const to = latin1Of(rangeEnd);
     const left = role.keyPermission.filter(
       (perm) => latin1Of(perm.key) !== from || latin1Of(perm.rangeEnd) !== to,
     );

@@ -26,7 +26,8 @@ export function goSortedWith<T>(sorted: readonly T[], added: T, isLess: IsLess<T
 
 /** @param end Exclusive. */
 function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>): void {
-  let [from, to] = [start, end];
+  let from = start;
+  let to = end;
   let isBalanced = true;
   let isInPlace = true;
   while (to - from > INSERTION_MAX) {
@@ -64,7 +65,8 @@ function partition<T>(
   to: number,
   goesFirst: (value: T) => boolean,
 ): { readonly middle: number; readonly isInPlace: boolean } {
-  let [left, right] = [from, to - 1];
+  let left = from;
+  let right = to - 1;
   for (let isInPlace = true; ; isInPlace = false) {
     while (left <= right && goesFirst(at(list, left))) left += 1;
     while (left <= right && !goesFirst(at(list, right))) right -= 1;
@@ -83,7 +85,9 @@ function choosePivot<T>(
   isLess: IsLess<T>,
 ): { readonly pivot: number; readonly isRising: boolean } {
   const quarter = Math.floor(length / 4);
-  let [low, middle, high] = [from + quarter, from + quarter * 2, from + quarter * 3];
+  let low = from + quarter;
+  let middle = from + quarter * 2;
+  let high = from + quarter * 3;
   let isRising = true;
   const isWrong = (first: number, second: number): boolean => {
     if (!isLess(at(list, second), at(list, first))) return false;

@@ -38,7 +38,9 @@ export function putMs(kv: KeySpace, requestPut: PutRequest): number {
 export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
   const read = kv.responseSize();
   let keysMax: number | undefined;
-  let [keys, values, ms] = [0, 0, 0];
+  let keys = 0;
+  let values = 0;
+  let ms = 0;
   const exceeds = ({ compare, success, failure }: TxnRequest): boolean => {
     for (const each of compare) {
       const { key, rangeEnd } = each;

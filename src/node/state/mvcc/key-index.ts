@@ -271,7 +271,10 @@ function countIn(
     if (itemAt(chunk.items, at).liveAt(revision, changes) !== -1) count += 1;
     meter.add();
   }
-  if (isLasting) [chunk.countedAt, chunk.counted] = [revision, count];
+  if (isLasting) {
+    chunk.countedAt = revision;
+    chunk.counted = count;
+  }
   return count;
 }
 

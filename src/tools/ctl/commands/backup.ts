@@ -54,7 +54,8 @@ export const backup = command({
 
 /** Writes the log last, because a directory without a log does not count as a member's. */
 export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> {
-  const [id, clusterId] = [randomId(), randomId()];
+  const id = randomId();
+  const clusterId = randomId();
   const member: Member = {
     id,
     name: "backup",

@@ -116,7 +116,7 @@ function urlsOf(given: string): readonly string[] {
 }
 
 /**
- * etcd's member API does not take a name, so etcd cannot refuse a duplicate. The new member would fail to start.
+ * etcd's member API does not take a name, so etcd cannot reject a duplicate. The new member would fail to start.
  * @throws Failure
  */
 function refuseTakenName(name: string, members: readonly Member[]): void {

@@ -87,7 +87,8 @@ function readLog(directory: string): LogFacts {
     const [oldest] = listSegments(directory);
     if (oldest === undefined) return {};
     const changes = new Map<number, ConfChange>();
-    let [last, isWhole] = [0, true];
+    let last = 0;
+    let isWhole = true;
     for (const { type, data } of readRecords(directory, selectSegments(directory, oldest.index))) {
       if (type === RecordType.metadata) identity = decodeMetadata(data);
       if (type !== RecordType.entry) continue;

@@ -48,7 +48,8 @@ export async function askZone(domain: string, question: ZoneQuery): Promise<Obse
     const servers = await askServers(zone, question);
     const next = servers.find((each) => each.referral !== undefined)?.referral;
     if (next === undefined) return { name: zone.name, parent, servers };
-    [parent, zone] = [zone.name, next];
+    parent = zone.name;
+    zone = next;
   }
 }
 

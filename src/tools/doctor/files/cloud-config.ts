@@ -95,7 +95,8 @@ function filesOf(document: unknown): ReadonlyMap<string, string> {
 }
 
 function contentOf(file: unknown): string {
-  const [encoding, content] = [textAt(file, "encoding"), valueAt(file, "content")];
+  const encoding = textAt(file, "encoding");
+  const content = valueAt(file, "content");
   const bytes =
     content instanceof Uint8Array
       ? Buffer.from(content)

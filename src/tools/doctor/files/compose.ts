@@ -44,7 +44,8 @@ export function readCompose(path: string, document: unknown, shell: Environment)
     entriesOf(valueAt(document, "networks")).some(([, network]) => Boolean(valueAt(network, "external"))) ||
     [...hosts.keys()].some(isUnknown);
   return services.flatMap(([name, service]): Launch[] => {
-    const [entryPoint, args] = [wordsAt(service, "entrypoint"), wordsAt(service, "command")];
+    const entryPoint = wordsAt(service, "entrypoint");
+    const args = wordsAt(service, "command");
     const image = textAt(service, "image");
     const isBuilt = valueAt(service, "build") !== undefined;
     const environment = environmentOf(service, folder, variables);

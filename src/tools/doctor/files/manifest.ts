@@ -101,7 +101,8 @@ function variablesOf(
   for (const entry of listAt(container, "env")) {
     const from = valueAt(entry, "valueFrom");
     const reference = valueAt(from, "configMapKeyRef");
-    const [variable, field] = [textAt(entry, "name"), textAt(from, "fieldRef", "fieldPath")];
+    const variable = textAt(entry, "name");
+    const field = textAt(from, "fieldRef", "fieldPath");
     const unknown = unknownValue(`${variable} comes from ${field || `a ${entriesOf(from)[0]?.[0]}`}`);
     variables[variable] =
       from === undefined
@@ -120,11 +121,9 @@ function volumesOf(
   const embedded = new Map<string, string>();
   const mounts = listAt(container, "volumeMounts").map((mount) => {
     const volume = listAt(pod, "volumes").find((each) => textAt(each, "name") === textAt(mount, "name"));
-    const [source, target, subPath] = [
-      textAt(volume, "hostPath", "path"),
-      textAt(mount, "mountPath"),
-      textAt(mount, "subPath"),
-    ];
+    const source = textAt(volume, "hostPath", "path");
+    const target = textAt(mount, "mountPath");
+    const subPath = textAt(mount, "subPath");
     for (const [key, text] of entriesOf(configMap(objects, valueAt(volume, "configMap"))))
       embedded.set(key === subPath ? target : join(target, key), textAt(text));
     return { source: source === "" ? undefined : join(source, subPath), target };

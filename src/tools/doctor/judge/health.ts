@@ -20,7 +20,7 @@ export interface HealthInput extends HealthFacts {
   readonly newcomerUrls?: readonly string[];
 }
 
-/** A database above this fraction of its quota is reported, because writes will soon be refused. */
+/** A database above this fraction of its quota is reported, because writes will soon be rejected. */
 const QUOTA_PART_MAX = 0.8;
 /** The first election is not counted. etcd's own alert fires at four changes in 15 minutes. */
 const LEADER_CHANGES_MIN = 4;

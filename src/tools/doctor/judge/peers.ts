@@ -176,7 +176,8 @@ export function* judgeVersions(members: readonly { label: string; version: strin
       return version === undefined ? [] : { label, text, minor: version.major * 1000 + version.minor };
     })
     .toSorted((a, b) => a.minor - b.minor);
-  const [oldest, newest] = [minors[0], minors.at(-1)];
+  const oldest = minors[0];
+  const newest = minors.at(-1);
   if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return;
   yield error(
     "version_skew",

@@ -1,4 +1,4 @@
-/** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
+/** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
 import type { StatusRefusal } from "#wire/discovery/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import type { Listing } from "./listing.ts";
@@ -8,7 +8,7 @@ export interface ServiceFacts {
   readonly state: "ok" | "failing" | "unknown";
   /** The status and start of the health response, or the error text if a request failed. */
   readonly reason: string;
-  /** The reason why the service refuses new tokens, if it does. */
+  /** The reason why the service rejects new tokens, if it does. */
   readonly fullness?: string | undefined;
   readonly label?: string;
   /** With the IDs under which they registered. Undefined unless all have. */
@@ -18,7 +18,7 @@ export interface ServiceFacts {
   readonly otherSpelling: readonly string[];
 }
 
-/** @param isWaiting True while the token is incomplete. Later refusals affect only the refused machine. */
+/** @param isWaiting True while the token is incomplete. Later refusals affect only the rejected machine. */
 export function* judgeService(
   { healthUrl, state, reason, fullness, refusals }: ServiceFacts,
   isWaiting: boolean,
@@ -41,7 +41,7 @@ export function* judgeService(
       `the health of the discovery service is unknown: ${reason}`,
       `run \`curl ${healthUrl}\``,
     );
-  // A member that is restarted in a loop is refused many times for one reason.
+  // A member that is restarted in a loop is rejected many times for one reason.
   const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
   const latest = new Map(sorted.map((each) => [`${each.name} ${each.address}`, each]));
   for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {

@@ -3,7 +3,7 @@
  * message gets a wider window only after its full size is reserved, so partial messages cannot deadlock. Pure.
  */
 
-/** The limit on unconsumed bytes: the long messages and 1,024 windows. A stream that exceeds it is refused. */
+/** The limit on unconsumed bytes: the long messages and 1,024 windows. A stream that exceeds it is rejected. */
 const HELD_BYTES_MAX = 72 * 1024 * 1024;
 /** The limit on bytes reserved for long messages. Further messages wait. */
 const LONG_MESSAGE_BYTES_MAX = 8 * 1024 * 1024;

@@ -18,7 +18,7 @@ function folders(walDir = "") {
   return { config, ...paths };
 }
 
-test("an etcd database without a log is refused, unless no entry was applied to it", async () => {
+test("an etcd database without a log is rejected, unless no entry was applied to it", async () => {
   const { config, snapshots } = folders();
   writeFileSync(join(snapshots, "db"), "");
   expect(hasMemberData(config)).toBe(false);

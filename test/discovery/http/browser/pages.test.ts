@@ -77,7 +77,8 @@ test("the form creates a token and redirects to its page, or shows the error", a
 
 test("the page of a deleted, expired or unknown token says that a running cluster is not affected", async () => {
   const { app, newToken, clock } = await openHarness({ tokenTtlMs: 1000 });
-  const [expired, deleted] = [await newToken(), await newToken()];
+  const expired = await newToken();
+  const deleted = await newToken();
   await app.request(deleted, { method: "DELETE" });
   const headline = async (path: string): Promise<[number, string | undefined]> => {
     const response = await app.request(path, { headers: BROWSER });
@@ -187,7 +188,7 @@ async function pageOf({ app }: Harness, path: string, init: RequestInit = {}): P
   return (await app.request(path, { ...init, headers: BROWSER })).text();
 }
 
-test("a refused form keeps its input and marks the field at fault", async () => {
+test("a rejected form keeps its input and marks the field at fault", async () => {
   const harness = await openHarness({ allowedDomains: ["example.com"] });
   const body = new URLSearchParams({ size: "5", domain: "else.test", member: "<a>=http://a:1" });
   const page = await pageOf(harness, "/new", { method: "POST", body });

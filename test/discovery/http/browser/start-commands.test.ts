@@ -86,7 +86,8 @@ test("each declared member has its own command, which uses its DNS name for SRV 
     { name: "b.e.example.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
   ] as const;
   const withDns = { ...context, records, domain: "e.example.com" };
-  const [[byDns], [byUrl]] = [startCommands(cluster, withDns, "DNS SRV"), startCommands(cluster, withDns)];
+  const [byDns] = startCommands(cluster, withDns, "DNS SRV");
+  const [byUrl] = startCommands(cluster, withDns);
   expect(startMethods(cluster, withDns)[0]?.label).toBe("DNS SRV");
   expect(byDns?.note).toContain("3.4 finds only");
   expect(byDns?.commands.map(({ text }) => text)).toEqual([

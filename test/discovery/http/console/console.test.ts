@@ -14,7 +14,8 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import { byStore } from "#test/support/test-store.ts";
 import { connectionFrom, form, openHarness } from "../harness.ts";
 
-const [KEY, SECOND_KEY] = ["admin-secret-0123456789", "other-secret-0123456789"];
+const KEY = "admin-secret-0123456789";
+const SECOND_KEY = "other-secret-0123456789";
 const ORIGIN = "https://quorate.test";
 
 async function open() {
@@ -81,7 +82,8 @@ test("the session cookie is hidden from scripts and other hosts, and does not co
 
 test("a session works at another front end, until its own key is removed or 12 hours have passed", async () => {
   const { cookie, cookieOf } = await open();
-  const [second, other] = [await cookieOf(SECOND_KEY), await open()];
+  const second = await cookieOf(SECOND_KEY);
+  const other = await open();
   const statuses = () =>
     Promise.all([cookie, second].map(async (it) => (await other.send("list", { cookie: it })).status));
   expect(await statuses()).toEqual([200, 200]);
@@ -111,7 +113,7 @@ test("a missing or altered cookie opens no page, and a session does not open the
   expect(await names("list")).toEqual(["payments"]);
 });
 
-test("a form from another origin is refused, even from a host of the same site", async () => {
+test("a form from another origin is rejected, even from a host of the same site", async () => {
   const { send, cookie, create, firstId } = await open();
   await create("payments");
   for (const path of [`delete?id=${await firstId()}`, "sign-in", "sign-out"])

@@ -25,7 +25,8 @@ function simulated(body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise
   return async () => {
     const site = new Deployment();
     onTestFinished(() => site.stop());
-    const [a, b] = [await site.time.run(site.start()), await site.time.run(site.start())];
+    const a = await site.time.run(site.start());
+    const b = await site.time.run(site.start());
     await site.time.run(body(a, b, site), HOUR_MS);
   };
 }
@@ -219,10 +220,13 @@ describe("when the etcd store fails,", () => {
   test(
     "a restore drops the caches, ends long polls as stale and raises the serial",
     simulated(async (a, b, { time, etcd }) => {
-      const [complete, incomplete] = [await create(a, 1), await create(a)];
+      const complete = await create(a, 1);
+      const incomplete = await create(a);
       const backup = etcd.revision;
       await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
-      const [resolve, waiting, serial] = [resolverOf(b), poll(b, incomplete), b.discovery.index];
+      const resolve = resolverOf(b);
+      const waiting = poll(b, incomplete);
+      const serial = b.discovery.index;
       expect(await resolve(domainOf(complete, "d.test"))).toBe(1);
       await time.sleep(100);
       // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
@@ -240,7 +244,9 @@ describe("when the etcd store fails,", () => {
   test(
     "a restore is detected even after other clients have raised the revision again",
     simulated(async (a, _b, { time, etcd }) => {
-      const [token, backup, resolve] = [await create(a, 1), etcd.revision, resolverOf(a)];
+      const token = await create(a, 1);
+      const backup = etcd.revision;
+      const resolve = resolverOf(a);
       await Promise.all([join(a, token, 1), time.sleep(100)]);
       expect(await resolve(domainOf(token, "d.test"))).toBe(1);
       const serial = a.discovery.index;
@@ -280,7 +286,9 @@ describe("in the etcd store,", () => {
   test(
     "a damaged or deleted value affects only its token",
     simulated(async (a, _b, { etcd, time }) => {
-      const [damaged, deleted, intact] = [await create(a), await create(a), await create(a)];
+      const damaged = await create(a);
+      const deleted = await create(a);
+      const intact = await create(a);
       etcd.write(
         { type: "put", key: LAYOUT.token(damaged), value: "{" },
         { type: "delete", key: LAYOUT.token(deleted) },

@@ -5,7 +5,8 @@ import { listOf, newCluster } from "#test/discovery/support/make.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 
 test("scanning or paging through a large registry returns every token once", async () => {
-  const [etcd, layout] = [new MemoryEtcd(), new Layout("/")];
+  const etcd = new MemoryEtcd();
+  const layout = new Layout("/");
   const tokens = [
     "-",
     "01",

@@ -10,7 +10,9 @@ test.each([
   ["registry.db-wal", "missing"],
 ])("while %s is %s, writes and the health check fail without naming its path", async (name, state) => {
   const { app, url, folder, newToken, put, logged } = await openServer();
-  const [path, client, file] = [await newToken(), new FaceClient(url), join(folder, name)];
+  const path = await newToken();
+  const client = new FaceClient(url);
+  const file = join(folder, name);
   renameSync(file, `${file}.moved`);
   if (state === "replaced") copyFileSync(`${file}.moved`, file);
 

@@ -65,7 +65,8 @@ test("a running service's registry is backed up through its socket, and stays wr
 
 test("a journal left by a killed backup is removed, and does not affect the next backup", async () => {
   const { registry, target, store } = await openPlace();
-  const [part, journal] = [`${target}.part`, `${target}.part-journal`];
+  const part = `${target}.part`;
+  const journal = `${target}.part-journal`;
   const killed = new Database(part);
   killed.pragma("cache_size = 1");
   killed.exec(

@@ -247,7 +247,8 @@ describe("opening the registry fails", () => {
 
 describe("migrations", () => {
   test("keep a token that has a report and a founder key, as an open token", async () => {
-    const [path, { token }] = [join(temporaryFolder(), "registry.db"), newCluster(1)];
+    const path = join(temporaryFolder(), "registry.db");
+    const { token } = newCluster(1);
     const db = new Database(path);
     migrate(db, path, readMigrations().slice(0, 8));
     db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, report, wanted_size)

@@ -253,7 +253,8 @@ async function overHttps(
   const [lab, [binary]] = openLab(context, both(client, findProgram("openssl")));
   const authority = await makeAuthority(lab);
   const { cert, key } = await authority.issue("discovery", ["IP:127.0.0.1", "DNS:localhost"]);
-  const [plain, secure] = [String(await freePort()), String(await freePort())];
+  const plain = String(await freePort());
+  const secure = String(await freePort());
   const listen = `http://127.0.0.1:${plain},https://127.0.0.1:${secure}`;
   const flags = ["--listen-http", listen, "--cert-file", cert, "--key-file", key];
   await Quorate.start(lab, { flags });
@@ -272,7 +273,8 @@ test("curl gets HTTP/2 with ALPN or prior knowledge, and HTTP/1.1 when it asks t
   const { lab, binary, ca, plain, secure } = await overHttps(context, findProgram("curl"));
   const version = async (...args: string[]): Promise<string> =>
     lab.ok(binary, ["-sS", "-o", "/dev/null", "-w", "%{response_code} %{http_version}", ...args]);
-  const [http, https] = [`http://127.0.0.1:${plain}/new`, `https://127.0.0.1:${secure}/new`];
+  const http = `http://127.0.0.1:${plain}/new`;
+  const https = `https://127.0.0.1:${secure}/new`;
   expect(await version("--cacert", ca, https)).toBe("200 2");
   expect(await version("--cacert", ca, "--http1.1", https)).toBe("200 1.1");
   expect(await version("--http2-prior-knowledge", http)).toBe("200 2");

@@ -46,13 +46,15 @@ export function compareAnswers(
     if (one !== other) found.push({ field, expected: one, actual: other });
   };
   compare("status", `${expected.status} ${expected.reason}`, `${actual.status} ${actual.reason}`);
-  const [plain, otherPlain] = [plainBody(ask, expected, left), plainBody(ask, actual, right)];
+  const plain = plainBody(ask, expected, left);
+  const otherPlain = plainBody(ask, actual, right);
   compare("body", plain.text, otherPlain.text);
   for (const [at, time] of plain.times.entries()) {
     const apart = Math.abs(time - (otherPlain.times[at] ?? Number.NaN));
     if (!(apart <= tolerance)) compare("time", String(time), String(otherPlain.times[at]));
   }
-  const [headers, otherHeaders] = [headersOf(expected, left), headersOf(actual, right)];
+  const headers = headersOf(expected, left);
+  const otherHeaders = headersOf(actual, right);
   const raft = raftIndexes.relative(
     Number(headerOf(expected.headers, "x-raft-index") ?? 0),
     Number(headerOf(actual.headers, "x-raft-index") ?? 0),

@@ -107,7 +107,8 @@ export class Lockstep {
     const heads = await both(this.#servers, (server, at) =>
       inTime(connections[at].head(bytesOf(ask, server.identity))),
     );
-    const [left, right] = [this.#orBroken(heads[0], 0), this.#orBroken(heads[1], 1)];
+    const left = this.#orBroken(heads[0], 0);
+    const right = this.#orBroken(heads[1], 1);
     const bare = (head: Head): Answer => ({ ...head, body: Buffer.alloc(0) });
     // The body is compared when it is complete, as are the headers of an error response.
     if (left.status === 200 && right.status === 200) this.#compare(ask, [bare(left), bare(right)]);

@@ -9,7 +9,8 @@ export async function startServer(lab: Lab, binaries: EtcdBinaries): Promise<Ser
   const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");
   const answer = await fetch(`${clientUrl}/v2/members`);
   const { members } = (await answer.json()) as { members: { id: string }[] };
-  const [id, clusterId] = [members[0]?.id, answer.headers.get("x-etcd-cluster-id")];
+  const id = members[0]?.id;
+  const clusterId = answer.headers.get("x-etcd-cluster-id");
   if (id === undefined || clusterId === null) throw new Error(`${clientUrl} does not say who it is`);
   return { port: clientPort, identity: { id, clusterId, peerUrl, clientUrl } };
 }

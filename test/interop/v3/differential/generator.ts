@@ -213,7 +213,8 @@ export class Generator {
   #wholeTxn(): Step {
     [this.#inTxn, this.#mayKeep] = [true, this.#random.chance(0.5)];
     const txn = this.#txn(2);
-    [this.#inTxn, this.#mayKeep] = [false, true];
+    this.#inTxn = false;
+    this.#mayKeep = true;
     return this.#asked(ask("txn", rpc.encodeTxnRequest, txn, this.#user()));
   }
 
@@ -228,7 +229,8 @@ export class Generator {
   }
 
   #lease(): Step {
-    const [id, user] = [this.#pick(LEASES), this.#root()];
+    const id = this.#pick(LEASES);
+    const user = this.#root();
     const kind = this.#random.below(10);
     if (kind < 4) {
       const ttl = this.#random.chance(0.05) ? 9_000_000_001 : this.#pick(TTLS);
@@ -362,7 +364,9 @@ export class Generator {
   }
 
   #auth(): Step {
-    const [user, role, caller] = [this.#pick([...USERS, "nobody"]), this.#pick(ROLES), this.#user()];
+    const user = this.#pick([...USERS, "nobody"]);
+    const role = this.#pick(ROLES);
+    const caller = this.#user();
     const password = this.#pick(PASSWORDS);
     switch (this.#random.below(15)) {
       case 0:

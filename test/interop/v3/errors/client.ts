@@ -16,7 +16,7 @@ schema.resolvePath = (_origin, target): string => join(PROTOS, target);
 schema.loadSync(FILES);
 
 export interface Answer {
-  /** `OK {…}`, or the code and the text of a refusal. */
+  /** `OK {…}`, or the code and the text of a rejection. */
   readonly line: string;
   readonly message: Record<string, unknown> | undefined;
 }

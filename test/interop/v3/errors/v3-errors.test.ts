@@ -78,7 +78,8 @@ test.for([
 function changes(before: Played, after: Played): readonly string[] {
   const outcome = (asked = ""): string => /^ {2}(\d+ .*)/m.exec(asked)?.[1] ?? "OK";
   const changed = after.lines.flatMap((asked, at) => {
-    const [from, to] = [outcome(before.lines[at]), outcome(asked)];
+    const from = outcome(before.lines[at]);
+    const to = outcome(asked);
     return from === to ? [] : [`${/\/(\w+)/.exec(asked)?.[1]}: ${from} -> ${to}`];
   });
   return [...new Set(changed)].toSorted();

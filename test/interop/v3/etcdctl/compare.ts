@@ -53,10 +53,8 @@ export function transcripts(
     const other = actual[at]?.printed ?? "";
     const why = meant.find((one) => command.startsWith(one.command))?.why;
     const isGone = why !== undefined && printed === other;
-    const [theirs, ours] = [
-      why ?? printed,
-      isGone ? "the same by now, so known.ts is wrong" : (why ?? other),
-    ];
+    const theirs = why ?? printed;
+    const ours = isGone ? "the same by now, so known.ts is wrong" : (why ?? other);
     return { expected: `$ ${command}\n${theirs}\n`, actual: `$ ${command}\n${ours}\n` };
   });
   const whole = (which: "expected" | "actual"): string => pairs.map((pair) => pair[which]).join("\n");

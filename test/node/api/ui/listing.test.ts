@@ -17,7 +17,8 @@ function keyspace(
     asked: () => asked,
     ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0, countOnly }) => {
       asked++;
-      const [from, end] = [latin1Of(key), latin1Of(rangeEnd)];
+      const from = latin1Of(key);
+      const end = latin1Of(rangeEnd);
       const found = sorted.filter((each) => each >= from && (end === "\0" || each < end));
       const kvs = found
         .slice(0, countOnly ? 0 : limit)

@@ -34,7 +34,8 @@ test("the v2 JSON reader agrees with JSON.parse on corrupted JSON", () => {
   );
   const isAlike = property(broken, ([text, at, put]) => {
     const where = at % (text.length + 1);
-    const [before, after] = [text.slice(0, where) + put, text.slice(where)];
+    const before = text.slice(0, where) + put;
+    const after = text.slice(where);
     return isReadAlike(before + after) && isReadAlike(before + after.slice(1));
   });
   expect(() => assert(isAlike, { numRuns: 2000 })).not.toThrow();

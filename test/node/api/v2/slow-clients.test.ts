@@ -71,7 +71,8 @@ test.each(["", "?wait=true&waitIndex=1"])(
   "a long value is escaped only as fast as the client of GET /a%s reads it",
   async (query) => {
     const served = await serveApi();
-    const [url, value] = [`${served.url}/v2/keys/a`, "<".repeat(1_000_000)];
+    const url = `${served.url}/v2/keys/a`;
+    const value = "<".repeat(1_000_000);
     const put = await fetch(url, { method: "PUT", body: new URLSearchParams({ value }) });
     expect(put.status).toBe(201);
     await put.text();

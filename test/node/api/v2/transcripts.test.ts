@@ -9,7 +9,8 @@ import { replay } from "./support/transcript.ts";
 const folder = join(import.meta.dirname, "transcripts");
 
 test.each(readdirSync(folder))("the v2 API reproduces etcd 3.4's responses in %s", async (file) => {
-  const [peerUrl, clientUrl] = ["http://127.0.0.1:2380", "http://127.0.0.1:2379"];
+  const peerUrl = "http://127.0.0.1:2380";
+  const clientUrl = "http://127.0.0.1:2379";
   const { node, port } = await serveApi({}, createOneMemberNode("m", peerUrl, clientUrl));
   const transcript = readFileSync(join(folder, file), "utf8");
   const place = {

@@ -74,7 +74,7 @@ test("a token issued by another member is accepted once this member has caught u
   expect((await ask(api, PUT, request, new TestCall("", { token }))).header?.revision).toBe(2);
 });
 
-test("malformed and unknown tokens are refused", async () => {
+test("malformed and unknown tokens are rejected", async () => {
   const { api, logged } = openApi();
   await enableAuth(api);
   for (const token of ["", "x", "x.y", "x.1", "x.99"]) {

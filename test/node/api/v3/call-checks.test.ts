@@ -65,7 +65,7 @@ test.each([undefined, "3.0.0", "3.5.0"])("the v3 API is served at cluster versio
   expect((await ask(api, STATUS, {})).isLearner).toBe(false);
 });
 
-test.each(["3.6.0", "2.3.0", "4.0.0"])("the v3 API is refused at cluster version %s", async (version) => {
+test.each(["3.6.0", "2.3.0", "4.0.0"])("the v3 API is rejected at cluster version %s", async (version) => {
   const { api, node } = openApi();
   node.clusterVersion = version;
   expect(await refusalOf(ask(api, STATUS, {}))).toBe(`14 ${RPC_ERRORS.notCapable.message}`);

@@ -55,7 +55,8 @@ test("a gRPC health watch gets each change until it is canceled or the server st
   vi.useFakeTimers();
   try {
     const opened = openApi({ stopGrpcOnDefrag: true });
-    const [stays, leaves] = [watch(opened), watch(opened)];
+    const stays = watch(opened);
+    const leaves = watch(opened);
     opened.node.isDefragmenting = true;
     vi.advanceTimersByTime(1000);
     leaves.call.cancel();

@@ -1,4 +1,4 @@
-/** Puts, reads, deletes, transactions and compactions, and what is refused before it gets into the log. */
+/** Puts, reads, deletes, transactions and compactions, and what is rejected before it gets into the log. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { stepClock } from "#test/support/stop-clock.ts";
 import {
@@ -109,7 +109,7 @@ test.each([
     newTxnRequest({ compare: [newCompare()], success: [put("a")] }),
     RPC_ERRORS.emptyKey,
   ],
-] as const)("%s is refused before it is proposed", async (_what, method, request, error) => {
+] as const)("%s is rejected before it is proposed", async (_what, method, request, error) => {
   const { api, node } = openApi();
   expect(await refusalOf(ask(api, method as typeof RANGE, request as never))).toBe(
     `${error.code} ${error.message}`,

@@ -61,7 +61,8 @@ test("with auth enabled, lease calls need a user, and listing or renewing needs 
     await ask(api, PUT, newPutRequest({ key: bytes(key), lease: id }));
   }
   await enableAuth(api);
-  const [alice, root] = [await callOf(api, "alice", "a"), await callOf(api, "root", ROOT_PASSWORD)];
+  const alice = await callOf(api, "alice", "a");
+  const root = await callOf(api, "root", ROOT_PASSWORD);
   const nobody = `3 ${RPC_ERRORS.userEmpty.message}`;
   const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
   const asked = [

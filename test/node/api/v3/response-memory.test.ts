@@ -110,7 +110,7 @@ test.for(["puts with prevKv", "transactions", "nested transactions"])(
   },
 );
 
-test("a deletion whose previous values need more than 64 MiB is refused before it deletes", async () => {
+test("a deletion whose previous values need more than 64 MiB is rejected before it deletes", async () => {
   const { api, node } = openApi();
   for (let at = 0; at < 68; at++) store(node, bytes(`a${at}`), MB);
   const refused = ask(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
@@ -121,7 +121,7 @@ test("a deletion whose previous values need more than 64 MiB is refused before i
   expect(node.machine.kv.keyCount).toBe(68);
 });
 
-test("a write whose response has grown too large is not answered as if it was refused", async () => {
+test("a write whose response has grown too large is not answered as if it was rejected", async () => {
   const { api, node } = openApi();
   const answer = ask(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
   store(node, KEY, MB);
@@ -132,7 +132,7 @@ test("a write whose response has grown too large is not answered as if it was re
   expect(node.machine.kv.keyCount).toBe(2);
 });
 
-test("a client with too many waiting requests is refused before they are proposed", async () => {
+test("a client with too many waiting requests is rejected before they are proposed", async () => {
   const { node, send, readAll } = openConnection();
   const put = rpc.newPutRequest({ key: KEY, value: new Uint8Array(MB) });
   const codes = await readAll(

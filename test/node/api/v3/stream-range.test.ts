@@ -79,7 +79,8 @@ test("RangeStream ends a message early when values are large", async () => {
 test("RangeStream gives a slow client the starting revision, and fails if that is compacted", async () => {
   const { api, put, stall } = withKeys(40);
   const before = await ask(api, KV.Range, ALL);
-  const [first, second] = [await stall(), await stall()];
+  const first = await stall();
+  const second = await stall();
   put("a9");
   put("az");
   expect(merged(await partsOf(first))).toEqual(before);
@@ -113,7 +114,8 @@ test("RangeStream sends nothing while the client's other responses fill its budg
 
 test("RangeStream ends when its client cancels or the server stops", async () => {
   const { api, stall } = withKeys(40);
-  const [left, stayed] = [await stall(), await stall()];
+  const left = await stall();
+  const stayed = await stall();
   left.call.cancel();
   await turns();
   api.close();

@@ -1,4 +1,4 @@
-/** Data directories that a member refuses to start from. Each refusal leaves the files unchanged. */
+/** Data directories that a member refuses to start from. Each rejection leaves the files unchanged. */
 import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -100,24 +100,24 @@ test.each([
     "a v3 entry",
     { entry: encodeInternalRaftRequest(newInternalRaftRequest({ clusterVersionSet: { ver: "3.7.0" } })) },
   ],
-])("refuses data of a newer etcd, with the version in %s", async (_, data) => {
+])("rejects data of a newer etcd, with the version in %s", async (_, data) => {
   await writeEtcdData(data);
   expect(await refusal(["--force-new-cluster", "--cluster-version=3.5"])).toMatch(
     /invalid downgrade.*3\.[67]\.0.*etcdctl downgrade enable/,
   );
 });
 
-test("refuses etcd data with an unreadable v2 store", async () => {
+test("rejects etcd data with an unreadable v2 store", async () => {
   await writeEtcdData({ tree: Buffer.from("{") });
   expect(await refusal()).toMatch(/snapshot/);
 });
 
-test("refuses an etcd database that is older than the snapshot", async () => {
+test("rejects an etcd database that is older than the snapshot", async () => {
   await writeEtcdData({ databaseIndex: 9 });
   expect(await refusal()).toMatch(/does not match with snapshot/);
 });
 
-test("refuses an etcd database without its log", async () => {
+test("rejects an etcd database without its log", async () => {
   await writeEtcdData();
   rmSync(inMember("wal"), { recursive: true });
   expect(await refusal()).toMatch(/its log is missing/);
@@ -140,7 +140,9 @@ test("does not import an etcd database if the metrics port is in use", async () 
 });
 
 test("a member does not replay an old --wal-dir over a restored snapshot", async () => {
-  const [oldLog, newLog, file] = [join(lab.dir, "old"), join(lab.dir, "new"), join(lab.dir, "saved.db")];
+  const oldLog = join(lab.dir, "old");
+  const newLog = join(lab.dir, "new");
+  const file = join(lab.dir, "saved.db");
   const node = await lab.start(place, newCluster([place]), ["--wal-dir", oldLog]);
   await node.ready;
   await node.stop();

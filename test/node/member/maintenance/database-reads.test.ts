@@ -1,4 +1,4 @@
-/** A few read the whole database at a time, and the others wait: a backend refuses a ninth view. */
+/** A few read the whole database at a time, and the others wait: a backend rejects a ninth view. */
 import { expect, type Mock, test, vi } from "vitest";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";

@@ -3,7 +3,8 @@ import { textOfRaw } from "#lib/bytes/raw-text.ts";
 import { hashPassword, hashPasswordAsync, isCost, isPassword } from "#node/state/auth/bcrypt.ts";
 
 test("a bcrypt hash has Go's $2a$ prefix, the given cost and a unique salt", async () => {
-  const [one, other] = [hashPassword("päss", 4), hashPassword("päss", 4)];
+  const one = hashPassword("päss", 4);
+  const other = hashPassword("päss", 4);
   expect(one).toMatch(/^\$2a\$04\$.{53}$/);
   expect(one).not.toBe(other);
   expect(await isPassword("päss", one)).toBe(true);

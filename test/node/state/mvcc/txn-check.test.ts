@@ -146,7 +146,8 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
   };
   for (const { requestTxn } of ops) {
     if (requestTxn === undefined) continue;
-    const [then, otherwise] = [writes(requestTxn.success), writes(requestTxn.failure)];
+    const then = writes(requestTxn.success);
+    const otherwise = writes(requestTxn.failure);
     for (const key of new Set(then.puts)) addPut(key, false);
     for (const key of new Set(otherwise.puts)) addPut(key, then.puts.includes(key));
     deletes.push(...then.deletes, ...otherwise.deletes);

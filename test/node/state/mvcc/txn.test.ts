@@ -223,7 +223,8 @@ describe("a transaction with a top-level range at a compacted revision", () => {
   const request = txnOf([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
 
   test("fails on the serving member, which still applies the writes", () => {
-    const [serving, other] = [keySpace("a", "b"), keySpace("a", "b")];
+    const serving = keySpace("a", "b");
+    const other = keySpace("a", "b");
     for (const space of [serving, other]) space.compact(2);
     expect(run(serving, request)).toBe(RPC_ERRORS.compacted.message);
     expect(run(other, request, false)).toBe("4:then(put @4; found undefined @undefined; deleted 1 @4)");

@@ -35,7 +35,8 @@ class Lab {
 
 describe("a watch", () => {
   test("receives its key's new puts and deletes when the hub is flushed", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     lab.put("a", "0");
     const watch = lab.watch(watcher, "a");
     lab.put("a", "1");
@@ -50,7 +51,8 @@ describe("a watch", () => {
   });
 
   test("with prevKv receives the previous value, if there was one", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     lab.watch(watcher, "a", { rangeEnd: "\0", prevKv: true });
     lab.put("a", "1");
     lab.put("a", "2");
@@ -66,7 +68,8 @@ describe("a watch", () => {
   });
 
   test("with prevKv gets no previous value from compacted history", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
     lab.watch(watcher, "a", { startRevision: 3, prevKv: true });
@@ -75,7 +78,9 @@ describe("a watch", () => {
   });
 
   test("with noPut or noDelete receives neither the filtered events nor an empty batch", () => {
-    const [lab, puts, deletes] = [new Lab(), new Watcher(), new Watcher()];
+    const lab = new Lab();
+    const puts = new Watcher();
+    const deletes = new Watcher();
     lab.watch(puts, "a", { noDelete: true });
     lab.watch(deletes, "a", { noPut: true });
     lab.put("a", "1");
@@ -87,7 +92,8 @@ describe("a watch", () => {
   });
 
   test("receives a transaction's changes together and in order", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     lab.put("c");
     lab.watch(watcher, "a", { rangeEnd: "d" });
     lab.space.txn(txnOf([putOp("b", "1"), deleteOp("c"), putOp("a", "2"), putOp("d", "3")]), false);
@@ -96,7 +102,8 @@ describe("a watch", () => {
   });
 
   test("receives no events before its start revision", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watch = lab.watch(watcher, "a", { startRevision: 4 });
     expect(watch.isSynced).toBe(true);
     for (const value of ["1", "2", "3", "4"]) lab.put("a", value);
@@ -105,7 +112,9 @@ describe("a watch", () => {
   });
 
   test("receives no events from before its creation, even unflushed ones", () => {
-    const [lab, first, second] = [new Lab(), new Watcher(), new Watcher()];
+    const lab = new Lab();
+    const first = new Watcher();
+    const second = new Watcher();
     lab.watch(first, "a");
     lab.put("a", "1");
     lab.watch(second, "a");
@@ -134,7 +143,8 @@ describe("a watch", () => {
 
 describe("a watch receiver that is not ready", () => {
   test("receives everything later, from the history", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     lab.put("a", "1");
     lab.hub.flush();
@@ -176,7 +186,8 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("stays synced while no event matches its watch", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
     lab.put("b");
@@ -185,7 +196,8 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("learns of a compaction when it is ready again", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
     for (const value of ["1", "2", "3"]) lab.put("a", value);
@@ -203,7 +215,8 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("misses no event if it fills up in the middle of a flush or a slice", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const fillUp = (): void => {
       watcher.isReady = false;
@@ -225,7 +238,8 @@ describe("a watch receiver that is not ready", () => {
 
 describe("catching up from history", () => {
   test("takes over when a flush has sent enough, and then serves one watch of a long event per step", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watches = Array.from({ length: 12 }, () => lab.watch(watcher, "a"));
     lab.put("a", "x".repeat(FLUSH_BYTES / 8));
     lab.hub.flush();
@@ -241,7 +255,8 @@ describe("catching up from history", () => {
   });
 
   test("takes over from many overlapping ranges while a long revision is applied, and serves some at a time", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     for (let at = 0; at < 2500; at += 1) lab.put(`k${at}`);
     const sizes = new Map<Watch, number[]>();
     watcher.events = (watch, { events }) =>
@@ -264,7 +279,8 @@ describe("catching up from history", () => {
   });
 
   test("reads one long revision in steps, and sends none of it if a compaction comes between them", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     for (let at = 0; at < 1000; at += 1) lab.put(`k${at}`);
     lab.space.deleteRange(deleteOf("k", "l"));
     const watch = lab.watch(watcher, "k", { rangeEnd: "l", startRevision: lab.space.revision });
@@ -279,7 +295,9 @@ describe("catching up from history", () => {
   });
 
   test("proceeds in slices, and watches take turns", () => {
-    const [lab, slow, near] = [new Lab(), new Watcher(), new Watcher()];
+    const lab = new Lab();
+    const slow = new Watcher();
+    const near = new Watcher();
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
     const first = lab.watch(slow, "a", { startRevision: 2 });
     const second = lab.watch(near, "a", { startRevision: 5000 });
@@ -304,7 +322,8 @@ describe("catching up from history", () => {
   });
 
   test("a slice is bounded by the bytes that it reads", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     for (let at = 0; at < 10; at += 1) lab.put("a", "x".repeat(400_000));
     lab.watch(watcher, "a", { startRevision: 2 });
     lab.catchUp();
@@ -321,7 +340,9 @@ describe("catching up from history", () => {
   });
 
   test("reaches a watch that is queued behind a whole slice of blocked ones", () => {
-    const [lab, blocked, ready] = [new Lab(), new Watcher(), new Watcher()];
+    const lab = new Lab();
+    const blocked = new Watcher();
+    const ready = new Watcher();
     lab.put("a", "1");
     blocked.isReady = false;
     for (let at = 0; at < 600; at += 1) lab.watch(blocked, "a", { startRevision: 2 });
@@ -331,7 +352,8 @@ describe("catching up from history", () => {
   });
 
   test("shares one batch among the watches of the same range", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const batches = new Set<WatchBatch>();
     watcher.onEvents = (_watch, batch) => void batches.add(batch);
     lab.put("a", "1");
@@ -341,7 +363,8 @@ describe("catching up from history", () => {
   });
 
   test("a start before the compact revision fails, and a start at it succeeds", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
     while (lab.space.compactSlice());
@@ -355,7 +378,8 @@ describe("catching up from history", () => {
 
 describe("a watch that is cancelled", () => {
   test("during a delivery to another watch, receives nothing more", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const old = [
       lab.watch(watcher, "b", { startRevision: 1 }),
@@ -376,7 +400,8 @@ describe("a watch that is cancelled", () => {
   });
 
   test("is removed whether it is synced, blocked or catching up", () => {
-    const [lab, watcher] = [new Lab(), new Watcher()];
+    const lab = new Lab();
+    const watcher = new Watcher();
     lab.put("a");
     const synced = lab.watch(watcher, "a");
     const blocked = lab.watch(watcher, "b");
@@ -392,7 +417,9 @@ describe("a watch that is cancelled", () => {
 });
 
 test("a watch created during a delivery receives the later events", () => {
-  const [lab, watcher, late] = [new Lab(), new Watcher(), new Watcher()];
+  const lab = new Lab();
+  const watcher = new Watcher();
+  const late = new Watcher();
   lab.watch(watcher, "a");
   watcher.onEvents = () => {
     watcher.onEvents = undefined;
@@ -406,7 +433,8 @@ test("a watch created during a delivery receives the later events", () => {
 });
 
 test("when a snapshot replaces the keyspace, its newer events are delivered", () => {
-  const [lab, watcher] = [new Lab(), new Watcher()];
+  const lab = new Lab();
+  const watcher = new Watcher();
   const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
   const future = lab.watch(watcher, "a", { startRevision: 9 });
   lab.put("a", "1");
@@ -422,7 +450,8 @@ test("when a snapshot replaces the keyspace, its newer events are delivered", ()
 });
 
 test("the count of pending events has each unflushed event once for each watch", () => {
-  const [lab, watcher] = [new Lab(), new Watcher()];
+  const lab = new Lab();
+  const watcher = new Watcher();
   for (const key of ["a", "a", "a", "b"]) lab.watch(watcher, key);
   for (const key of ["a", "a", "b", "c"]) lab.put(key);
   expect(lab.hub.pendingCount).toBe(7);

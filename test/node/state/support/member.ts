@@ -43,7 +43,7 @@ export class Member {
     return this.machine.apply(request, { index: this.#index, now: 0, isServing: false, ...entry });
   }
 
-  /** @throws RpcError what it is refused with. */
+  /** @throws RpcError what it is rejected with. */
   must<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): V3Response {
     const outcome = this.serve(kind, request, caller);
     if (outcome.type === "refused") throw outcome.error;

@@ -117,7 +117,8 @@ function textOf(result: Event | V2Error | undefined): string {
 test("the v2 store's responses, events and index match a model on random requests", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.bigInt(0n, 2n)), { maxLength: 60 }), (steps) => {
-      const [store, model] = [new TreeStore(), new Model()];
+      const store = new TreeStore();
+      const model = new Model();
       RECEIVED.length = 0;
       let now = START;
       for (const [run, seconds] of steps) {

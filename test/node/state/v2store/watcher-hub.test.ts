@@ -69,7 +69,8 @@ describe("a v2 watch", () => {
 
   test("ends when the store is replaced by a saved one", () => {
     const store = new TreeStore();
-    const [one, other] = [watch(store, {}), watch(store, { path: "/1/x", stream: false })];
+    const one = watch(store, {});
+    const other = watch(store, { path: "/1/x", stream: false });
     store.recover(new TreeStore().save());
     put(store, "x");
     expect([one.lines, other.lines]).toEqual([["end recovered"], ["end recovered"]]);

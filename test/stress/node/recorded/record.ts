@@ -42,7 +42,8 @@ async function tap(lab: Lab, host: string): Promise<Map<string, Buffer>> {
 }
 
 async function record(lab: Lab, etcd: EtcdBinaries): Promise<Files> {
-  const [atLeader, atLearner] = [await tap(lab, LEADER), await tap(lab, LEARNER)];
+  const atLeader = await tap(lab, LEADER);
+  const atLearner = await tap(lab, LEARNER);
   const start = async (name: string, host: string, ...flags: string[]): Promise<Member> => {
     const member = await startMember(lab, etcd, { name, host, flags, ...PORTS });
     await member.program.says(READY);

@@ -10,7 +10,7 @@ export interface Flood {
   readonly route: string;
   /** A whole HTTP request, a gRPC message or a DNS query. @param n The request's number, from 0. */
   readonly request: (victim: Victim, n: number) => Uint8Array;
-  /** A status with which the handler itself may refuse this request, because success would disrupt the victim or cannot repeat. */
+  /** A status with which the handler itself may reject this request, because success would disrupt the victim or cannot repeat. */
   readonly refusal?: number | undefined;
   /** A further status that means "too many requests". etcd's API gives some of these errors the code Unknown. */
   readonly busy?: number | undefined;

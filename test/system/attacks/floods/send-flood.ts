@@ -67,7 +67,9 @@ export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally
   const first = flood.request(victim, 0);
   const varies = Buffer.compare(first, flood.request(victim, 1)) !== 0;
   const bytes = first.length + (flood.protocol === "grpc" ? CALL_BYTES : 0);
-  let [sent, credit, last] = [0, 0, performance.now()];
+  let sent = 0;
+  let credit = 0;
+  let last = performance.now();
   const take = (most: number): Uint8Array[] => {
     const length = Math.max(0, Math.min(most, Math.ceil(credit / bytes), intensity.requests - sent));
     credit -= length * bytes;

@@ -138,7 +138,7 @@ const UNLIMITED: Floods = {
   ),
 };
 
-/** The statuses with which `--public` refuses custom tokens and zone transfers. */
+/** The statuses with which `--public` rejects custom tokens and zone transfers. */
 const PUBLIC_REFUSALS: Readonly<Record<string, number>> = {
   "service http PUT /v2/keys/flood/{n}/_config/size": 404,
   ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),

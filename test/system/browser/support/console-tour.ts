@@ -66,11 +66,11 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Sign out", "Admin console");
 }
 
-/** @returns the discovery URL of a token with a refused member. */
+/** @returns the discovery URL of a token with a rejected member. */
 async function createTokens(service: Service): Promise<string> {
   const create = async (query: string, names: readonly string[]): Promise<string> => {
     const url = await service.newToken(query);
-    // The service refuses a repeated name.
+    // The service rejects a repeated name.
     for (const [at, name] of names.entries()) await service.register(url, name, at).catch(() => undefined);
     return url;
   };

@@ -67,7 +67,7 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
   const pair = await create("size=2");
   await show("service-new", pair);
   await service.register(pair, "infra1", 1);
-  // The service refuses the duplicate name.
+  // The service rejects the duplicate name.
   await service.register(pair, "infra1", 2).catch(() => undefined);
   await page.goto(pair);
   await unfold(page);
@@ -117,7 +117,8 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   const key = new TokenKey();
   const url = `${service.url}/${key.token}`;
   const post = async (message: Unsigned): Promise<void> => {
-    const [body, headers] = [JSON.stringify(key.sign(message)), { Authorization: `Bearer ${KEY}` }];
+    const body = JSON.stringify(key.sign(message));
+    const headers = { Authorization: `Bearer ${KEY}` };
     const response = await fetch(`${url}?signed`, { method: "POST", body, headers });
     if (!response.ok) throw new Error(await response.text());
   };

@@ -109,7 +109,8 @@ test("snapshot restore creates the data directory of a member of a new cluster",
 });
 
 test("snapshot restore gives all members the same database, and honours --wal-dir", async () => {
-  const [one, other] = [newDir(), newDir()];
+  const one = newDir();
+  const other = newDir();
   await restore(snapshot, "--data-dir", one, ...TWO);
   const b = ["--name", "b", "--initial-advertise-peer-urls", "http://127.0.0.1:2"];
   await restore(snapshot, "--data-dir", other, ...TWO, ...b, "--wal-dir", `${other}-wal`);

@@ -52,12 +52,15 @@ test.for<[string, Partial<OutsideFacts>, string[]]>([
 });
 
 test("doctor checks a certificate's CA, name and expiry, and leaves a short-lived one time to renew", () => {
-  const [folder, now, lifeMs] = [folderWith(), new Date(), 6 * 86_400_000];
+  const folder = folderWith();
+  const now = new Date();
+  const lifeMs = 6 * 86_400_000;
   const files = filesOf(folder, "server");
   const request = { commonName: "server", hosts: [GOOD.host], usages: ["server"] } as const;
   issuePair(createAuthority(folder, "CA", 2 * lifeMs, now), files, request, lifeMs, now);
   const certificate = new X509Certificate(readFileSync(files.certFile));
-  const [from, to] = [certificate.validFromDate.getTime(), certificate.validToDate.getTime()];
+  const from = certificate.validFromDate.getTime();
+  const to = certificate.validToDate.getTime();
   const codesAt = (share: number, refusal?: string, host = GOOD.host) => {
     const connection = { type: "connected", shown: { certificate, refusal }, answer: "" } as const;
     return codesOf(

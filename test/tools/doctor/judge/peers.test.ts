@@ -37,7 +37,8 @@ test("a single peer that etcd has numbered is described by its URL", () => {
 });
 
 test("versions may be one minor apart, while a cluster is upgraded", () => {
-  const [old, older] = [peer("a", { version: "3.4.23" }), peer("b", { version: "3.3.27" })];
+  const old = peer("a", { version: "3.4.23" });
+  const older = peer("b", { version: "3.3.27" });
   expect(findings(old, peer("c", {}))).toEqual({});
   expect(findings(old, older, peer("c", {}))).toEqual({
     version_skew: "b runs etcd 3.3.27 and c runs 3.5.16, more than one minor version apart",

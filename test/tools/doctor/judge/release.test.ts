@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { codesOf, examine, folderWith, freeUrl } from "../support.ts";
 
-const [SERVICE, TOKEN] = [await freeUrl(), "d1f3f544983cc45239a1d6a6f868a632"];
+const SERVICE = await freeUrl();
+const TOKEN = "d1f3f544983cc45239a1d6a6f868a632";
 const TRAP = { ETCD_DISCOVERY: `${SERVICE}/${TOKEN}` };
 
 const binaryOf = (version: string): string =>

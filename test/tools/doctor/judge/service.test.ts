@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { judgeService } from "#tools/doctor/judge/service.ts";
 
-test("a healthy service that refuses new tokens gets a warning with its reason", () => {
+test("a healthy service that rejects new tokens gets a warning with its reason", () => {
   const facts = { healthUrl: "", state: "ok", reason: "200 OK", refusals: [], otherSpelling: [] } as const;
   expect([...judgeService(facts, true)]).toEqual([]);
   const findings = [...judgeService({ ...facts, fullness: "the registry is nearly full" }, true)];

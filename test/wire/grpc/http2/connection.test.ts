@@ -184,7 +184,7 @@ test("a draining connection ignores frames of streams opened after the final GOA
 
 test("DATA beyond the connection's window ends the connection", async () => {
   const pipe = new Pipe({ accept });
-  // A single chunk keeps the window from being refilled in between. Data of refused streams also counts.
+  // A single chunk keeps the window from being refilled in between. Data of rejected streams also counts.
   const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
   pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
   await pipe.settled();
@@ -282,7 +282,8 @@ test("slow compressed input is spread over several turns, and none of it is lost
 
 test("a connection with many idle streams leaves streams for other connections", async () => {
   const open = { streams: 0, streamsMax: 60 };
-  const [greedy, other] = [new Pipe({ accept, open }), new Pipe({ accept, open })];
+  const greedy = new Pipe({ accept, open });
+  const other = new Pipe({ accept, open });
   greedy.receive(HELLO, ...Array.from({ length: 60 }, (_, at) => headers(at * 2 + 1, grpcHeaders("Stuck"))));
   await greedy.settled();
   other.receive(HELLO, call(1, "Echo"));
@@ -313,7 +314,7 @@ test("a frame with hundreds of slow stream messages is spread over many turns of
   while (sent.mock.calls.length < 500) await pipe.settled();
 });
 
-test("a call that the scheduler refuses gets ResourceExhausted with a retry time", async () => {
+test("a call that the scheduler rejects gets ResourceExhausted with a retry time", async () => {
   const pipe = new Pipe({ accept });
   vi.spyOn(pipe.connection.lane, "refusal").mockReturnValue(3);
   pipe.receive(HELLO, call(1, "Echo"));

@@ -214,7 +214,7 @@ test("PING is acknowledged with the same payload (§6.7)", async () => {
 
 test("frames for a stream that was just reset are ignored (§5.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
-  // The request is refused before its body arrives.
+  // The request is rejected before its body arrives.
   client.send(
     headers(1, grpcHeaders("Nothing")),
     data(1, message(Buffer.alloc(10)), false),

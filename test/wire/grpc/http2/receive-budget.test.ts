@@ -16,7 +16,8 @@ test("ReceiveBudget admits long messages in arrival order", () => {
   const granted: string[] = [];
   const begin = (name: string, mebibytes: number): LongMessage =>
     budget.beginLong(mebibytes * MEBIBYTE, () => void granted.push(name));
-  const [a, b] = [begin("a", 5), begin("b", 3)];
+  const a = begin("a", 5);
+  const b = begin("b", 3);
   begin("c", 7);
   begin("d", 1);
   expect(granted).toEqual(["a", "b"]);

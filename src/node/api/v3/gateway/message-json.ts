@@ -71,7 +71,8 @@ export function* jsonFragments(
     const head = field === open ? "," : `${separator}"${field.name}":${field.isRepeated === true ? "[" : ""}`;
     open = field;
     if (field.kind === "message") {
-      const [nested, type] = [reader.bytes(), messageNamed(field.type)];
+      const nested = reader.bytes();
+      const type = messageNamed(field.type);
       const isShort = isShortMessage(nested);
       yield isShort ? head + messageJson(type.decode(nested), type) : head;
       if (!isShort) yield* jsonFragments(nested, type);

@@ -33,7 +33,7 @@ const PROGRESS_MS_MIN = 100;
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
 const NO_WATCH_ID = -1;
 
-/** The estimated memory for all watches of a member, which is about a million watches. More are refused. */
+/** The estimated memory for all watches of a member, which is about a million watches. More are rejected. */
 const ALL_BYTES_MAX = 2 ** 30;
 /** A stream may use this much for watches even when the member has reached its limit. */
 const FAIR_BYTES = 4096;

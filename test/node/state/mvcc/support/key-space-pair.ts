@@ -66,7 +66,7 @@ export const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ type: "restart" } as const) },
 );
 
-/** An answer as its bytes, or what it was refused with. */
+/** An answer as its bytes, or what it was rejected with. */
 function outcomeOf(run: () => Uint8Array): string {
   try {
     return latin1Of(run());

@@ -269,7 +269,7 @@ export class WatchPair {
     return runToEnd(KeySpace.opening(this.backend, new PlainLeases(this.ids)));
   }
 
-  /** Refused by ours: not done by the model, either. */
+  /** Rejected by ours: not done by the model, either. */
   #both(ours: () => unknown, theirs: () => unknown): void {
     try {
       ours();

@@ -2,7 +2,7 @@
  * Transcripts: what etcd 3.4.23 answered to v2 requests, asked of our store. In the format of `test/raft/support/datadriven.ts`:
  *
  * - `requests`: one `METHOD /key?query [form]` a line; each gives a line with status and body.
- * - `watch NAME`: the same for a `wait=true`, which is left open. No output, or the refusal.
+ * - `watch NAME`: the same for a `wait=true`, which is left open. No output, or the rejection.
  * - `events NAME COUNT`: COUNT events of that watch, one a line.
  * - `expire SECONDS /key …`: goes on until these keys are gone, the last of which expires after SECONDS.
  * - `stats`: the store's statistics, without those of reads: etcd looks for its users' rights there.
