@@ -14,12 +14,17 @@ export interface OtherServer {
 
 /** The client's errors for a server that answers with HTTP/1, or with HTTP/2 but not gRPC. */
 const NOT_GRPC = /^Protocol error|^unexpected HTTP status code/;
-/** A proxy's other endpoints are left out, because they are printed and may be pasted into a shell. */
+/**
+ * Matches a URL without special characters. A proxy's endpoints are printed and may be pasted into a shell, so any
+ * others are left out.
+ */
 const PLAIN_URL = /"(https?:\/\/[\w.:[\]-]{1,260})"/g;
 const ENDPOINTS_MAX = 9;
 const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually on port 2379";
 
-/** @returns undefined for a member, and for a server that reveals nothing in time. */
+/**
+ * Identifies the server at a URL. Returns undefined for a member, and for a server that cannot be identified in time.
+ */
 export async function identifyServer(url: string, probe: ServerProbe): Promise<OtherServer | undefined> {
   const bodyOf = async (path: string): Promise<string | undefined> => {
     const response = await probe.get(url, path);

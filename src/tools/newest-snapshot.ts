@@ -6,7 +6,10 @@ import { validMarks } from "#etcd/wal/wal.ts";
 import { filesEnding } from "#lib/files/files-ending.ts";
 import type { Snapshot } from "#raft/message.ts";
 
-/** Skips damaged files as a start does, but without renaming them. */
+/**
+ * Returns the newest snapshot that the log has recorded. Like a starting member, it skips damaged files, but it does
+ * not rename them.
+ */
 export function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
   const marks = validMarks(wal);
   for (const path of filesEnding(".snap", snapshots).toSorted().toReversed()) {
@@ -15,7 +18,7 @@ export function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefi
       if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term))
         return snapshot;
     } catch {
-      // An older snapshot may do.
+      // Try the next older snapshot.
     }
   }
   return undefined;

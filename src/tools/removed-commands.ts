@@ -16,7 +16,7 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
 /** `ctl` rethrows this error, instead of printing it in etcdctl's format. */
 export class RemovedCommandError extends UsageError {}
 
-/** @throws RemovedCommandError that names the replacement, if the command was removed. */
+/** Checks that a command has not been removed. @throws RemovedCommandError that names the replacement. */
 export function refuseRemoved(command: string): void {
   const replacement = REPLACEMENTS.get(command);
   if (replacement === undefined) return;

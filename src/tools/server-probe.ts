@@ -1,4 +1,7 @@
-/** Asks servers that may be broken or foreign, for `ctl` and `doctor`. It never retries, and uses no HTTP proxy. */
+/**
+ * Queries servers that may be broken or may not be etcd at all, for `ctl` and `doctor`. It never retries, and uses no
+ * HTTP proxy.
+ */
 import { EnvironmentError } from "#lib/errors.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
@@ -7,7 +10,7 @@ import type { ClientTls } from "#wire/pki/tls.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 
-/** A longer response counts as a failure. */
+/** A response above this size counts as a failure. */
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Every URL must have a port and no path. Failures of the server or the network are results, not exceptions. */
@@ -21,7 +24,7 @@ export class ServerProbe {
     this.timeoutMs = timeoutMs;
   }
 
-  /** @param greets If false, nothing is sent and no response is expected. */
+  /** Tests a connection. @param greets If false, nothing is sent and no response is expected. */
   connect(url: string, greets = true): Promise<ProbeResult> {
     return probeConnection(url, this.tls, this.timeoutMs, greets);
   }
@@ -39,7 +42,7 @@ export class ServerProbe {
     }
   }
 
-  /** @returns undefined without an HTTP response. */
+  /** Sends a GET request, and returns undefined if there is no HTTP response. */
   async get(url: string, path: string, headers = {}): Promise<HttpResponse | undefined> {
     const request = { method: "GET", path, headers, responseBytesMax: RESPONSE_BYTES_MAX } as const;
     try {
@@ -53,7 +56,10 @@ export class ServerProbe {
 
 export type ProbeFailure = Exclude<ProbeResult, { type: "connected" }>;
 
-/** Returns a sentence without its period. @param server An address, or a name with its URL. */
+/**
+ * Describes a failed connection, as a sentence without its period.
+ * @param server An address, or a name with its URL.
+ */
 export function describeFailure(failure: ProbeFailure, server: string): string {
   if (failure.type === "failed") return `the connection to ${server} failed: ${failure.reason}`;
   return {

@@ -20,7 +20,7 @@ import {
 } from "./format.ts";
 import type { BboltItem } from "./writer.ts";
 
-/** A tree of more levels would hold more keys than any disk. */
+/** A deeper tree would hold more keys than fit on any disk, so it can only come from a damaged file. */
 const DEPTH_MAX = 32;
 
 /** The possible page sizes, which are also the possible offsets of the second meta page. */
@@ -42,12 +42,12 @@ interface Page {
   readonly bytes: Uint8Array;
 }
 
-/** The bytes of a file. */
+/** Random access to the bytes of a file. */
 export interface BboltSource {
   /** The name for error messages. */
   readonly name: string;
   readonly size: number;
-  /** Returns fewer bytes only if the file has shrunk. The result must not be overwritten later. */
+  /** Reads `length` bytes, or fewer if the file has shrunk. A later read must not overwrite the result. */
   read(at: number, length: number): Uint8Array;
 }
 
@@ -71,7 +71,7 @@ export class BboltDatabase {
     return this.#meta.highWater * this.#meta.pageSize;
   }
 
-  /** Returns the names in byte order. @throws RefusedError bbolt_damaged */
+  /** Returns the names of the buckets, in byte order. @throws RefusedError bbolt_damaged */
   bucketNames(): string[] {
     return [...this.#walk(this.#page(this.#meta.root))].map(({ key }) => utf8Decode(key));
   }
@@ -90,7 +90,10 @@ export class BboltDatabase {
     }
   }
 
-  /** @throws RefusedError bbolt_damaged */
+  /**
+   * Returns the value of a key, or undefined if the key or the bucket does not exist.
+   * @throws RefusedError bbolt_damaged
+   */
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
     const root = this.#bucketRoot(bucket);
     return root === undefined ? undefined : this.#find(root, key)?.value;
@@ -187,7 +190,8 @@ export class BboltDatabase {
 
   #newestMeta(): Meta {
     const first = this.#metaAt(0);
-    // Trust the first meta's page size. An apparent meta page elsewhere could be a value that a client stored.
+    // If the first meta page is valid, look for the second one only at that page size. Something that looks like a meta
+    // page at another offset could be a value that a client stored.
     let second: Meta | undefined;
     for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#metaAt(at);
     const newest = (second?.txid ?? -1n) > (first?.txid ?? -1n) ? second : first;

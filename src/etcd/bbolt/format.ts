@@ -53,7 +53,7 @@ export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta):
   return page;
 }
 
-/** Returns undefined for an invalid or torn meta page. @param page At least 80 bytes. */
+/** Decodes a meta page, or returns undefined if it is invalid or torn. @param page At least 80 bytes. */
 export function readMeta(page: Uint8Array): Meta | undefined {
   const view = viewOf(page);
   const at = PAGE_HEAD_BYTES;

@@ -11,7 +11,10 @@ export const PAGE_SIZE = 4096;
 
 /** Pages are filled to 90 %, as in etcd, which leaves room for later changes. */
 const FILL = Math.floor(PAGE_SIZE * 0.9);
-/** A page overflows rather than hold fewer elements. bbolt does not split such a page either (`node.splitTwo`). */
+/**
+ * A page takes at least this many elements, even if it then needs overflow pages. bbolt does not split such a page
+ * either (`node.splitTwo`).
+ */
 const ELEMENTS_MIN = 4;
 /** The element count in a page header has 16 bits. */
 const ELEMENTS_MAX = 0xffff - 1;
@@ -40,7 +43,7 @@ export interface ElementSize {
 
 export const pagesFor = (bytes: number): number => Math.ceil(bytes / PAGE_SIZE);
 
-/** @param from The first free page. */
+/** Distributes the elements over leaf pages, and adds the branch pages above them. @param from The first free page. */
 export function layOutTree(elements: Iterable<ElementSize>, from: number): TreeLayout {
   const leaves = layOutLevel(elements, from);
   const branches: PageLayout[][] = [];
@@ -51,7 +54,7 @@ export function layOutTree(elements: Iterable<ElementSize>, from: number): TreeL
       endOf(below, from),
     );
     const last = below.at(-1);
-    // A branch needs two children, so a single child goes to the previous branch.
+    // A branch needs at least two children. If the last one has only one, merge it into the previous branch.
     if (last?.count === 1 && below.length > 1) below = joinLast(below);
     branches.push(below);
   }
@@ -110,7 +113,7 @@ function joinLast(pages: readonly PageLayout[]): PageLayout[] {
   ];
 }
 
-/** The first page after a level. */
+/** Returns the id of the first page after a level. */
 function endOf(pages: readonly PageLayout[], from: number): number {
   const last = pages.at(-1);
   return last === undefined ? from : last.id + pagesFor(last.bytes);

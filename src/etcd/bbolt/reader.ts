@@ -2,7 +2,7 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { BboltDatabase } from "./database.ts";
 
-/** A read that continues the previous one fetches this much, which saves a system call and an allocation for each page. */
+/** A sequential read fetches at least this many bytes, which saves a system call and an allocation for each page. */
 const AHEAD_BYTES = 256 * 1024;
 
 export class BboltReader extends BboltDatabase {
@@ -13,7 +13,7 @@ export class BboltReader extends BboltDatabase {
     this.#fd = fd;
   }
 
-  /** @throws RefusedError bbolt_damaged; a system error if the file is missing. */
+  /** Opens a file for reading. @throws RefusedError bbolt_damaged, or a system error if the file is missing. */
   static open(path: string): BboltReader {
     const fd = openSync(path, "r");
     try {
@@ -29,7 +29,10 @@ export class BboltReader extends BboltDatabase {
   }
 }
 
-/** Opens the file for the duration of `read`, which must be synchronous. @throws as `BboltReader.open`. */
+/**
+ * Opens the file, calls `read`, which must be synchronous, and closes the file again.
+ * @throws The same errors as `BboltReader.open`.
+ */
 export function readBbolt<T>(path: string, read: (database: BboltDatabase) => T): T {
   const reader = BboltReader.open(path);
   try {
@@ -39,7 +42,10 @@ export function readBbolt<T>(path: string, read: (database: BboltDatabase) => T)
   }
 }
 
-/** False for an empty file. etcd leaves one if it is killed right after its start, and its tools when they look for one. */
+/**
+ * Whether the file exists and is not empty. etcd leaves an empty file behind if it is killed right after it starts, and
+ * so do its tools when they look for a database.
+ */
 export function hasBboltData(path: string): boolean {
   return existsSync(path) && statSync(path).size > 0;
 }

@@ -46,7 +46,7 @@ export interface BboltFile {
   readonly chunks: () => Generator<Uint8Array>;
 }
 
-/** A chunk ends with the page that takes it to this size. */
+/** A chunk is yielded as soon as it has reached this size. */
 const CHUNK_BYTES = 512 * 1024;
 /** A bucket up to this size is inlined in its parent's page (bbolt `maxInlineBucketSize`). */
 const INLINE_BYTES_MAX = PAGE_SIZE / 4;
@@ -60,7 +60,10 @@ interface PlannedBucket {
   readonly value: Uint8Array;
 }
 
-/** Runs the first pass; `chunks` runs the second. @param txid The newer meta page's transaction id, at least 1. */
+/**
+ * Computes the layout, which is the first pass. Calling `chunks` on the result runs the second pass.
+ * @param txid The transaction id of the newer meta page, at least 1.
+ */
 export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile {
   const planned: PlannedBucket[] = [];
   let next = 2;
@@ -78,7 +81,7 @@ export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile
   );
   const meta = { pageSize: PAGE_SIZE, root: root.root, highWater: root.end };
   function* pages(): Generator<Uint8Array> {
-    // In a copy of a running database the newer meta comes first.
+    // The newer meta page comes first, as it does in bbolt's copy of a running database.
     yield metaPage(0, { ...meta, txid: BigInt(txid) });
     yield metaPage(1, { ...meta, txid: BigInt(txid - 1) });
     for (const { bucket, tree } of planned) if (tree !== undefined) yield* treePages(tree, bucket.items(), 0);
@@ -184,7 +187,10 @@ function fillBranch(
   }
 }
 
-/** Fills consecutive pages in place, because an allocation and a write for each page would cost more than its bytes. */
+/**
+ * Fills consecutive pages directly in a shared chunk. Allocating and writing each page on its own would take longer
+ * than filling it.
+ */
 function* chunksOf(
   layouts: readonly PageLayout[],
   fill: (page: Uint8Array, layout: PageLayout) => void,

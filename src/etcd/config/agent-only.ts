@@ -24,19 +24,26 @@ export function looksLikeJoinUrl(url: string): boolean {
   return hasJoinSecret(url) || /(?:^|\/)[0-9a-f]{48}\/*(?:$|[?#])/.test(url);
 }
 
-/** @throws RefusedError needs_agent, which does not quote the URL. */
+/**
+ * Checks that a URL is not a join URL, which only the agent can use.
+ * @throws RefusedError needs_agent. The message does not quote the URL, because it may contain the secret.
+ */
 export function rejectJoinUrl(url: string): void {
   if (looksLikeJoinUrl(url))
     throw new RefusedError("needs_agent", "a member cannot use a join URL by itself", { advice: USE_JOIN });
 }
 
-/** @param names Flags without their dashes, or the keys of a configuration file. @throws RefusedError needs_agent */
+/**
+ * Checks that none of the names is a flag of the agent.
+ * @param names Flags without their dashes, or the keys of a configuration file.
+ * @throws RefusedError needs_agent
+ */
 export function rejectAgentFlags(names: readonly unknown[]): void {
   const name = AGENT_FLAG_NAMES.find((each) => names.includes(each));
   if (name !== undefined) reject(`--${name}`);
 }
 
-/** @throws RefusedError needs_agent */
+/** Checks that no variable sets a flag of the agent. @throws RefusedError needs_agent */
 export function rejectAgentVariables(environment: Environment, prefix: string): void {
   const variable = AGENT_FLAG_NAMES.map((name) => variableName(name, prefix)).find(
     (each) => environment[each],

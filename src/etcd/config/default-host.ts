@@ -7,7 +7,10 @@ import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 
 type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
 
-/** Returns undefined if there is no default route, or on systems other than Linux. */
+/**
+ * Returns this machine's address on the default route, or undefined if there is no default route or the system is not
+ * Linux.
+ */
 export function findDefaultHost(): string | undefined {
   return defaultHost(
     readOrEmpty("/proc/net/route"),

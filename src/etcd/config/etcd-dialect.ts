@@ -34,7 +34,10 @@ export interface LogNote {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** @throws UsageError for an invalid flag; RefusedError not_a_flag for a positional argument. */
+/**
+ * Parses a command line as etcd does.
+ * @throws UsageError for an invalid flag; RefusedError not_a_flag for a positional argument.
+ */
 export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenFlags | "help" {
   const { given, args, isHelp } = readCommandLine(flags, argv, ETCD_DIALECT);
   const [extra] = args;
@@ -44,7 +47,10 @@ export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenF
   throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag`, { advice: hint });
 }
 
-/** @throws RefusedError variable_bad, or variable_shadowed if both a flag and its variable are set. */
+/**
+ * Adds the settings from `ETCD_` variables to the flags from the command line.
+ * @throws RefusedError variable_bad, or variable_shadowed if both a flag and its variable are set.
+ */
 export function withEtcdVariables(
   flags: FlagTable,
   commandLine: GivenFlags,
@@ -54,7 +60,7 @@ export function withEtcdVariables(
   const note = (level: LogNote["level"], msg: string, fields: LogNote["fields"]): void => {
     notes.push({ level, msg, fields });
   };
-  // Packages and images set ETCD_VERSION. Read as --version, it would make the node exit.
+  // Packages and images set ETCD_VERSION. If it were read as --version, the node would exit at once.
   if (version !== "")
     note("warn", "cannot set special environment variable", { key: "ETCD_VERSION", value: version });
 

@@ -12,7 +12,7 @@ export interface FeatureGate {
   readonly stage: "ALPHA" | "BETA";
   /** The default, which `AllAlpha` or `AllBeta` overrides. Absent means off. */
   readonly isOn?: true;
-  /** The flag of etcd 3.5. */
+  /** The flag that controlled this feature in etcd 3.5. */
   readonly formerFlag?: string;
   /** The reason why the gate changes nothing in quorate. */
   readonly noEffect?: string;
@@ -89,7 +89,7 @@ export const FEATURE_GATES_FLAG: Flag<Partial<Features>> = {
   accumulates: true,
 };
 
-/** @throws Error that begins with etcd's message. */
+/** Parses one `NAME=BOOL` item. @throws Error that begins with etcd's message. */
 function parseGate(item: string): [name: string, isOn: boolean] {
   const [name = "", value] = item.split(/=(.*)/s, 2).map((part) => part.trim());
   if (value === undefined) throw new Error(`missing bool value for ${name}; write ${name}=true`);
@@ -100,7 +100,11 @@ function parseGate(item: string): [name: string, isOn: boolean] {
   return [name, isOn];
 }
 
-/** @param listed The value of `--feature-gates`. */
+/**
+ * Decides for each feature whether it is on. Its former flag counts first, then its own gate, then `AllAlpha` or
+ * `AllBeta`, and then its default.
+ * @param listed The value of `--feature-gates`.
+ */
 export function resolveFeatures(listed: Partial<Features>, given: GivenFlags): Features {
   const resolve = (name: Feature): boolean => {
     const { stage, isOn = false, formerFlag = "" } = FEATURE_GATES[name];

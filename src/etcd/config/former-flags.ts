@@ -8,7 +8,7 @@ import { type NodeFlag, noEffect } from "./node-flag.ts";
 
 type NodeFlags = Readonly<Record<string, NodeFlag<unknown>>>;
 
-/** The current names, which lack the prefix. */
+/** The renamed flags under their current names, without `experimental-`. */
 const RENAMED = [
   "bootstrap-defrag-threshold-megabytes",
   "compact-hash-check-time",
@@ -57,7 +57,11 @@ export function withCurrentNames(given: GivenFlags): GivenFlags {
   return all;
 }
 
-/** @param listed The value of `--feature-gates`. @throws RefusedError flags, with etcd's message. */
+/**
+ * Checks that no setting is given under both its former and its current name.
+ * @param listed The value of `--feature-gates`.
+ * @throws RefusedError flags, with etcd's message.
+ */
 export function refuseBothNames(given: GivenFlags, listed: Partial<Features>): void {
   const name = RENAMED.find((each) => given.has(each) && given.has(`experimental-${each}`));
   if (name !== undefined)

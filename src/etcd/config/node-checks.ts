@@ -17,7 +17,7 @@ const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];
 const LOG_LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal", ""];
 const JOURNAL = "systemd/journal";
 
-/** @throws RefusedError flags. Source: etcd `server/embed/config.go` (Validate). */
+/** Validates the settings. Source: etcd `server/embed/config.go` (Validate). @throws RefusedError flags */
 export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): void {
   rejectJoinUrl(settings.discovery);
   refuseBothNames(given, settings.featureGates);
@@ -93,7 +93,7 @@ function checkBootstrap(settings: NodeSettings): void {
   const isByEndpoints = discoveryEndpoints.length > 0;
   const ways = [discovery, initialCluster, discoverySrv].filter((text) => text !== "").length;
   if (ways + (isByEndpoints ? 1 : 0) > 1) {
-    // etcd 3.5 lacks this flag, and 3.6 always mentions it.
+    // etcd 3.6 always lists this flag in the message, but 3.5 does not have it. So list it only if it is set.
     const third = isByEndpoints ? ', "discovery-endpoints"' : "";
     refuse(
       `multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery"${third} or "discovery-srv"`,
@@ -159,7 +159,7 @@ function checkCompaction({
   }
 }
 
-/** The messages use the names that the operator used. */
+/** Checks the settings of features. An error calls a setting by the name that the operator used, former or current. */
 function checkFeatures(settings: NodeSettings, given: GivenFlags): void {
   if (settings.features.LeaseCheckpointPersist && !settings.features.LeaseCheckpoint)
     refuse(

@@ -11,7 +11,7 @@ import type { V3Config } from "./v3-config.ts";
 export interface TlsFlags {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Replaces the pair above for outgoing connections. */
+  /** If set, this certificate and its key are used for outgoing connections instead of the pair above. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
   readonly clientCertAuth: boolean;
@@ -69,7 +69,7 @@ export interface NodeConfig {
   readonly nameServers: readonly HostPort[];
   /** The PEM files for an `https` discovery URL, each empty if it is not set. */
   readonly discoveryTls: Readonly<Record<"caFile" | "certFile" | "keyFile", string>>;
-  /** undefined without `--discovery-token`. */
+  /** Undefined unless `--discovery-token` is set. */
   readonly discoveryV3: DiscoveryV3Config | undefined;
 
   readonly v3: V3Config;
@@ -111,6 +111,9 @@ export interface NodeConfig {
   readonly logFormat?: LogFormat;
   /** `stderr`, `stdout`, `systemd/journal` or paths. */
   readonly logOutputs: readonly string[];
-  /** Rotates nothing, but creates the log's directory and makes a new log file private, as in etcd. */
+  /**
+   * quorate does not rotate logs. This setting only creates the log's directory and makes a new log file private, as it
+   * does in etcd.
+   */
   readonly enableLogRotation?: boolean;
 }

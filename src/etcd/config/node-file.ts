@@ -110,7 +110,7 @@ function pathsIn(section: Section, parent = ""): [setting: string, path: string]
   );
 }
 
-/** @throws RefusedError config_file, with etcd's message. */
+/** Parses the content of a configuration file. @throws RefusedError config_file, with etcd's message. */
 export function readNodeFile(content: string): FileSettings {
   const given = new Map<string, unknown>();
   const notes: LogNote[] = [];
@@ -143,7 +143,7 @@ function unknownKey(key: string, section: Section): LogNote {
   return { level: "warn", msg: "unknown key in the configuration file", fields: { key, hint } };
 }
 
-/** A file with more aliases of one anchor is rejected, because nested aliases expand exponentially. */
+/** The most aliases that one anchor may have. The limit exists because nested aliases expand exponentially. */
 const ALIASES_MAX = 100;
 
 function parseYaml(content: string): ReadonlyMap<string, unknown> {
@@ -225,7 +225,9 @@ function textOf(key: string, flag: Flag<unknown>, value: string): unknown {
   }
 }
 
-/** An empty string is a value only for free text. For URLs and choices it selects the default. */
+/**
+ * Whether the flag takes free text. Only then is an empty string a value: for URLs and choices, it selects the default.
+ */
 function isFreeText(flag: Flag<unknown>): boolean {
   try {
     return flag.parse("") === "";

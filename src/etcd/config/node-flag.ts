@@ -32,7 +32,7 @@ export function extension<T>(flag: Flag<T>): NodeFlag<T> {
   return { ...flag, support: "extension" };
 }
 
-/** Accepted alone or with `=` and any value. */
+/** An obsolete flag. It is accepted without a value, or with `=` and any value. */
 export const OBSOLETE: NodeFlag<string> = {
   ...text("obsolete since etcd 3.4; ignored", "", ""),
   support: "obsolete",

@@ -361,7 +361,7 @@ const GROUPS = {
 
 const FLAGS = flagsOf(GROUPS);
 const FORMER_FLAGS = formerFlags(FLAGS);
-/** The flags by etcd's section titles. `nodeHelpGroups` rearranges them for the help. */
+/** The flags, grouped under etcd's section titles. `buildNodeHelpGroups` rearranges them for the help. */
 export const NODE_FLAG_GROUPS: Readonly<Record<string, typeof NODE_FLAGS>> = {
   ...GROUPS,
   "Names before etcd 3.6": FORMER_FLAGS,
@@ -372,7 +372,7 @@ const SNAPSHOT_COUNT_SINCE_36 = 10_000;
 
 /** The values of the flags. Each flag's help text gives its unit, and a Go duration is in milliseconds. */
 export type NodeSettings = FlagValues<typeof FLAGS> & {
-  /** The state of every gate, while `featureGates` has only those that the flag lists. */
+  /** The resolved state of every gate. `featureGates` holds only the gates that the flag lists. */
   readonly features: Features;
   readonly snapshotCountSince36: number;
 };

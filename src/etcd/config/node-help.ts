@@ -1,4 +1,7 @@
-/** Arranges the flags of `quorate node` for readers: the few that start a member first, those without effect last. Pure. */
+/**
+ * Arranges the flags of `quorate node` for its help. The few flags that are needed to start a member come first, and
+ * flags without effect come last. Pure.
+ */
 import { type FlagGroups, type FlagTable, withVariablePrefix } from "#lib/flags/flags.ts";
 import { ETCD_PREFIX } from "./etcd-dialect.ts";
 import type { NodeFlag } from "./node-flag.ts";
@@ -19,7 +22,10 @@ const TO_START: ReadonlySet<string> = new Set([
 const FIRST = "To start a member";
 const LAST = "Accepted without effect";
 
-/** Each help text includes the flag's difference from etcd, and flags that nobody needs today are hidden. */
+/**
+ * Groups the flags, adds to each help text how the flag differs from etcd's, and hides flags that are outdated or have
+ * no effect.
+ */
 export function nodeHelpGroups(): FlagGroups {
   const groups: Record<string, Record<string, NodeFlag<unknown>>> = { [FIRST]: {} };
   const idle: Record<string, NodeFlag<unknown>> = {};

@@ -1,4 +1,4 @@
-/** Lets a node read the variables that `quorate join` has for the same flags. Pure. */
+/** Lets a node read `QUORATE_` variables for the flags that it shares with `quorate join`. Pure. */
 
 import { QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, withVariables } from "#lib/flags/parse.ts";
@@ -11,7 +11,10 @@ export const OWN_FLAGS = Object.fromEntries(
   Object.entries(NODE_FLAGS).filter(([, { support }]) => support === "extension"),
 );
 
-/** A shell may export these for other commands, so they must not make a node join a cluster. */
+/**
+ * Variables that a node ignores. A shell may export them for other commands, so they must not make a node join a
+ * cluster.
+ */
 export const AGENT_VARIABLES: ReadonlySet<string> = new Set(
   [
     ...AGENT_FLAG_NAMES,

@@ -47,6 +47,7 @@ export interface EarlyLogger extends Logger {
 const RAFT_TIMEOUT_MIN_MS = 5000;
 
 /**
+ * Reads and validates a node's configuration, unless the command line asks for the help or the version.
  * @param early The logger to use until the configured log is open.
  * @param defaultHost Finds the address to advertise if the node listens on all addresses.
  * @throws UsageError (exit code 2) for an invalid flag or value; RefusedError (exit code 1) for anything else.
@@ -89,7 +90,7 @@ export function readNodeConfig(
     const settings = checked(clearedForDiscovery(settingsOf(given), false), given, early);
     return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
   }
-  // The variables are logged next, and a damaged secret might not be recognized as one.
+  // Reject a join URL before the variables are logged. If its secret is malformed, the log might not redact it.
   rejectJoinUrl(environment["ETCD_DISCOVERY"] ?? "");
   rejectAgentVariables(environment, ETCD_PREFIX);
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
@@ -118,7 +119,10 @@ function checked(settings: NodeSettings, given: GivenFlags, early: Logger): Node
   return settings;
 }
 
-/** Discovery supplies the initial members, so the default of `--initial-cluster` would conflict with it. */
+/**
+ * Clears the default of `--initial-cluster` if discovery is used. Discovery supplies the initial members, so the two
+ * would conflict.
+ */
 function clearedForDiscovery(settings: NodeSettings, initialClusterGiven: boolean): NodeSettings {
   const { discovery, discoverySrv, discoverySrvName } = settings;
   const discovers =
@@ -180,7 +184,10 @@ function reportUnsupported(given: GivenFlags, early: Logger): void {
   }
 }
 
-/** etcd 3.4 and 3.5 know only the former names, so a node that is pinned to them does not warn. */
+/**
+ * Warns about flags that etcd 3.6 renamed. A node that is pinned to 3.4 or 3.5 does not warn, because those versions
+ * know only the former names.
+ */
 function reportFormerNames({ clusterVersion }: NodeSettings, given: GivenFlags, early: Logger): void {
   if (clusterVersion === "3.4" || clusterVersion === "3.5") return;
   for (const name of given.keys()) {
@@ -282,7 +289,10 @@ function complete(
   };
 }
 
-/** A node that listens on all addresses advertises the machine's address by default. */
+/**
+ * Returns the URLs to advertise. If the node listens on all addresses and the URLs are left at their default, it
+ * advertises the machine's address instead of localhost.
+ */
 function advertisedUrls(
   settings: NodeSettings,
   early: Logger,
@@ -356,7 +366,9 @@ function tlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
   return given === "TLS1.3" ? "TLSv1.3" : given === "TLS1.2" ? "TLSv1.2" : undefined;
 }
 
-/** zap also accepts upper case, `dpanic`, and an empty string for `info`. */
+/**
+ * Normalizes the log level. Like etcd's logger, zap, this accepts upper case, `dpanic`, and an empty string for `info`.
+ */
 function logLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
   if (debug) return "debug";
   const level = given.toLowerCase().replace("dpanic", "panic");

@@ -53,7 +53,7 @@ export interface V3Config {
   /** The interval for checking whether a downgrade is complete. 0 disables the check. */
   readonly downgradeCheckMs: number;
   readonly warningApplyMs: number;
-  /** A unary call that takes longer is logged. */
+  /** A unary call that takes longer than this is logged. */
   readonly slowCallMs: number;
   readonly features: Features;
   /** The database is defragmented at start-up if that frees at least this many MiB. 0 disables it. */
@@ -95,7 +95,10 @@ export function v3Config(settings: NodeSettings): V3Config {
   };
 }
 
-/** A plain number is hours, or revisions. Source: etcd `server/embed/etcd.go` (parseCompactionRetention). */
+/**
+ * Parses the retention. A plain number means hours in periodic mode, and revisions in revision mode. Source: etcd
+ * `server/embed/etcd.go` (parseCompactionRetention).
+ */
 function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;

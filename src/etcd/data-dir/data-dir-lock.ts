@@ -49,12 +49,15 @@ function lockLog(log: string): Database.Database {
   return lockFile(log, path);
 }
 
-/** Holds the lock until the result is closed or collected. It throws the errors of `lockDataDir`. */
+/**
+ * Locks a file until the returned database is closed or garbage-collected.
+ * @throws The same errors as `lockDataDir`.
+ */
 export function lockFile(directory: string, path: string): Database.Database {
   let database: Database.Database | undefined;
   try {
     database = new Database(path, { timeout: 0 });
-    // A journal file would need room, which a full disk does not have.
+    // Keep the journal in memory, so that locking also works on a full disk.
     database.pragma("journal_mode = MEMORY");
     database.exec("BEGIN EXCLUSIVE");
     return database;
@@ -88,7 +91,7 @@ function lockedFile(paths: readonly string[]): string | undefined {
   return undefined;
 }
 
-/** Process ids by file, as `major:minor:inode`. */
+/** Returns the ID of the process that holds each flock, keyed by the file's `major:minor:inode`. */
 function flocks(): ReadonlyMap<string, string> {
   let text: string;
   try {
@@ -106,7 +109,7 @@ function flocks(): ReadonlyMap<string, string> {
   return holders;
 }
 
-/** Splits the device number into major and minor, as glibc's `gnu_dev_major` does. */
+/** Identifies a file as `major:minor:inode`. The device number is split as in glibc's `gnu_dev_major`. */
 function fileKey(stats: BigIntStats | undefined): string {
   if (stats === undefined) return "";
   const { dev, ino } = stats;

@@ -22,7 +22,10 @@ const KNOWN: ReadonlySet<string> = new Set([
 ]);
 const PERMISSIONS = 0o700;
 
-/** Creates the directory if needed. @throws EnvironmentError data_dir if it is unusable or of both kinds. */
+/**
+ * Creates the directory if needed, and detects its kind.
+ * @throws EnvironmentError data_dir if it is unusable, or holds both a member's and a proxy's data.
+ */
 export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   const names = listOrMake(dataDir, logger);
   for (const filename of names.filter((name) => !KNOWN.has(name) && !name.startsWith("aside-")))
@@ -39,7 +42,10 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   return kind;
 }
 
-/** Lets a former proxy become a member. Its folder only caches peer URLs. @throws EnvironmentError data_dir */
+/**
+ * Removes the `proxy` folder, so that a former proxy can become a member. The folder only caches peer URLs.
+ * @throws EnvironmentError data_dir
+ */
 export function forgetProxy(dataDir: string): void {
   try {
     rmSync(join(dataDir, "proxy"), { recursive: true, force: true });

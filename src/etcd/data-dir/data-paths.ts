@@ -11,7 +11,7 @@ export interface DataPaths {
   readonly snapshots: string;
 }
 
-/** An empty `walDir` means `member/wal`. */
+/** Returns the paths for a data directory. An empty `walDir` means `member/wal`. */
 export function dataPaths({ dataDir, walDir }: Pick<NodeConfig, "dataDir" | "walDir">): DataPaths {
   const member = join(dataDir, "member");
   return { member, wal: walDir === "" ? join(member, "wal") : walDir, snapshots: join(member, "snap") };

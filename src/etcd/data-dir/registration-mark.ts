@@ -1,7 +1,7 @@
 /**
- * Distinguishes a node that was stopped while waiting for its peers from a member that lost its data. Both find their
- * ID registered, but only the first may continue, because it has never voted. This file is written before registering
- * and removed when the WAL is created. etcd has no such file, and rejects both.
+ * A marker file that distinguishes a node that was stopped while waiting for its peers from a member that lost its
+ * data. Both find their ID already registered, but only the first may continue, because it has never voted. The marker
+ * is written before registering, and removed when the WAL is created. etcd has no such file, and fails in both cases.
  */
 
 import { randomBytes } from "node:crypto";
@@ -15,13 +15,16 @@ import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
 
-/** The mark of an open token. Its `put` throws EnvironmentError data_dir. */
+/** Gives access to the marker for an open token. Its `put` throws EnvironmentError data_dir. */
 export function registrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
   return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };
 }
 
-/** The mark of a signed token, with the nonce of the machine's registration. It outlasts a change of name or address. */
+/**
+ * Gives access to the marker for a signed token. It holds the nonce of the machine's registration, so it stays valid if
+ * the machine's name or address changes.
+ */
 export function nonceMark(
   dataDir: string,
   token: string,

@@ -10,7 +10,7 @@ import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
 import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 
-/** The term of the founding entries; the first election is for the next. */
+/** The term of the founding entries. The first election is for the next term. */
 export const FOUNDING_TERM = 1;
 
 export interface FoundedCluster {

@@ -22,7 +22,10 @@ export interface ChangeContext {
 /** The value of `/0/members/<id>/raftAttributes`. */
 export type RaftAttributes = Pick<Member, "peerUrls" | "isLearner">;
 
-/** `[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]`, by id. */
+/**
+ * Renders a member list, sorted by id:
+ * `[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]`
+ */
 export function renderMembers(members: readonly Member[]): string {
   return `[${members.toSorted(compareMembers).map(renderMember).join(",")}]`;
 }
@@ -42,7 +45,7 @@ export function encodeMemberContext(member: Member): Uint8Array {
   return utf8Encode(renderMember(member));
 }
 
-/** The context of a change that makes a learner a voter. */
+/** Encodes the context of a change that promotes a learner to a voter. */
 export function encodePromoteContext(id: bigint): Uint8Array {
   return utf8Encode(`{"id":${id},"peerURLs":null,"isPromote":true}`);
 }
@@ -74,7 +77,10 @@ export function parseMembers(text: string): Member[] | undefined {
   return parse(utf8Encode(text), (json) => json.list(() => readContext(json).member));
 }
 
-/** Returns undefined for malformed input. Such a change crashes every etcd member. */
+/**
+ * Decodes the context of a membership change. Returns undefined for malformed input, which would crash every etcd
+ * member.
+ */
 export function decodeContext(context: Uint8Array): ChangeContext | undefined {
   return parse(context, readContext);
 }

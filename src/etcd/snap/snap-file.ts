@@ -8,7 +8,7 @@ import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapshot, encodeSnapshot } from "#raft/raftpb.ts";
 import { Reader, Writer } from "#wire/proto/wire.ts";
 
-/** Returns two parts, to avoid another copy of a large snapshot. */
+/** Encodes the file in two parts, which avoids another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {
   const data = encodeSnapshot(snapshot);
   const head = new Writer(12);
@@ -17,7 +17,10 @@ export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, 
   return [head.take(), data];
 }
 
-/** The result is a view into `bytes`. @throws RefusedError malformed_message, snap_crc */
+/**
+ * Decodes the file and verifies its checksum. The result is a view into `bytes`.
+ * @throws RefusedError malformed_message, snap_crc
+ */
 export function decodeSnapFile(bytes: Uint8Array): Snapshot {
   const reader = new Reader(bytes, "snapshot file");
   let crc = 0;

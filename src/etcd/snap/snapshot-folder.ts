@@ -17,7 +17,7 @@ const SNAPSHOT_SUFFIX = ".snap";
 const DATABASE_SUFFIX = ".snap.db";
 /** A received database in our format, ready to be installed (`src/node/storage/open-backend.ts`). */
 const PREPARED_SUFFIX = ".snap.sqlite";
-/** etcd leaves such files after an interrupted defragmentation. */
+/** The prefix of the files that etcd leaves behind after an interrupted defragmentation. */
 const DEFRAG_PREFIX = "db.tmp";
 
 /**
@@ -45,7 +45,10 @@ export class SnapshotFolder {
   readonly #directory: string;
   readonly #logger: Logger;
   readonly #metrics: SnapshotMetrics | undefined;
-  /** The index of the newest snapshot recorded in the log. Newer files may be unusable and must not displace it. */
+  /**
+   * The index of the newest snapshot that the log has recorded. Newer files may be unusable, so they must never cause
+   * this snapshot to be purged.
+   */
   #newestRecorded = 0;
 
   constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
@@ -102,7 +105,7 @@ export class SnapshotFolder {
     return undefined;
   }
 
-  /** Call it once the log has recorded snapshot `index` and its database is installed. */
+  /** Call this once the log has recorded snapshot `index` and its database is installed. */
   markRecorded(index: number): void {
     this.#newestRecorded = Math.max(this.#newestRecorded, index);
   }
@@ -115,7 +118,10 @@ export class SnapshotFolder {
     return this.#saveReceived(`${paddedHex(index)}${DATABASE_SUFFIX}`, body);
   }
 
-  /** Like `saveDatabase`, for a file in our format. It is named `%016x.snap.sqlite` only once `check` has resolved. */
+  /**
+   * Like `saveDatabase`, but for a file in quorate's format. The file gets its final name, `%016x.snap.sqlite`, only
+   * once `check` has resolved.
+   */
   savePrepared(index: number, body: AsyncIterable<Uint8Array>, check: FileCheck): Promise<void> {
     return this.#saveReceived(`${paddedHex(index)}${PREPARED_SUFFIX}`, body, check);
   }
@@ -156,7 +162,7 @@ export class SnapshotFolder {
     }
   }
 
-  /** Oldest first, because the names are fixed-width numbers. */
+  /** Lists the files with a suffix. The names are fixed-width numbers, so sorting puts the oldest first. */
   async #names(suffix: string): Promise<string[]> {
     try {
       const names = await readdir(this.#directory);

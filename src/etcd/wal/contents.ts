@@ -20,7 +20,8 @@ export interface ReadLog {
 /** Reads everything after `start`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readContents(directory: string, start: WalStart): ReadLog {
   const records = readRecords(directory, selectSegments(directory, start.index));
-  // Entries are copied out of the reader's window. They are released in order, so sharing buffers pins little memory.
+  // Entries are copied out of the reader's window into shared buffers. They are later released in order, so the sharing
+  // keeps little extra memory alive.
   const slab = new Slab();
   const entries: Entry[] = [];
   let metadata: Metadata | undefined;
@@ -99,8 +100,9 @@ function put(entries: Entry[], startIndex: number, entry: Entry, record: Located
 }
 
 /**
- * The checksum does not cover a record's type, and an entry without data decodes as a state. Term and commit never
- * decrease, so this check catches most records with a damaged type.
+ * Decodes a hard state, and checks that its term and commit index do not decrease. The checksum does not cover a
+ * record's type, and an entry without data also decodes as a hard state. This check catches most records whose type was
+ * damaged.
  */
 export function nextState(before: HardState, record: LocatedRecord): HardState {
   const now = decoded(record, decodeHardState);
@@ -130,7 +132,7 @@ export function decoded<T>(record: LocatedRecord, decode: (data: Uint8Array) => 
   }
 }
 
-/** Implements `validMarks`. @throws EnvironmentError wal_corrupt, wal_mismatch */
+/** Implements `readValidMarks`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readMarks(directory: string): SnapshotMark[] {
   const first = listSegments(directory)[0];
   if (first === undefined) throw mismatch(directory, "there are no segments");

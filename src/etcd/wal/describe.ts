@@ -23,7 +23,7 @@ export interface DescribedEntry {
   readonly text: string;
 }
 
-/** @throws RefusedError if the record is malformed. */
+/** Formats a record as one line. @throws RefusedError if the record is malformed. */
 export function describeRecord({ type, crc, data }: WalRecord): string {
   switch (type) {
     case RecordType.metadata: {
@@ -48,7 +48,7 @@ export function describeRecord({ type, crc, data }: WalRecord): string {
   }
 }
 
-/** @param valueChars Longer values are truncated. */
+/** Formats a log entry as one line. @param valueChars Longer values are truncated. */
 export function describeEntry(entry: Entry, valueChars: number): DescribedEntry {
   const { kind, text } = describeData(entry, valueChars);
   return {

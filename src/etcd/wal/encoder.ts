@@ -9,7 +9,7 @@ import { encodeMark, RecordType } from "./record.ts";
 
 /** The maximum overhead of a record: type, checksum, and the tag and length of the data. */
 const RECORD_HEAD_BYTES = 2 + 6 + 11;
-/** A larger buffer is not reused for the next batch. */
+/** A buffer that has grown beyond this size is not reused for the next batch. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 const FIRST_BYTES = 64 * 1024;
 

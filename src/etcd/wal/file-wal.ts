@@ -20,7 +20,7 @@ import { writeFailed } from "./wal-error.ts";
 /** Bytes after which a segment is closed (etcd `wal.SegmentSizeBytes`). */
 export const SEGMENT_BYTES = 64_000_000;
 
-/** A larger buffer is flushed even if no write needs a sync. */
+/** Once the buffer exceeds this size, it is flushed even if no write needs a sync. */
 const UNSYNCED_BYTES_MAX = 256 * 1024;
 
 /**
@@ -29,7 +29,7 @@ const UNSYNCED_BYTES_MAX = 256 * 1024;
  */
 const UNSYNCED_MS_MAX = 100;
 
-/** A slower sync logs a warning. The limit and the message are etcd's. */
+/** A sync that takes longer than this logs a warning. The limit and the message are etcd's. */
 const SLOW_SYNC_SECONDS = 1;
 
 export interface WalOptions {
@@ -73,7 +73,7 @@ export class FileWal implements Wal {
   readonly #segmentBytes: number;
   readonly #encoder: RecordEncoder;
   readonly #metadata: Uint8Array;
-  /** The index of the last appended entry. The next segment is named after its successor. */
+  /** The index of the last appended entry. The name of the next segment contains the index after it. */
   #lastIndex: number;
   #hardState: HardState;
   /** Includes segments that the next flush will create. */
@@ -123,7 +123,7 @@ export class FileWal implements Wal {
   }
 
   release(index: number): void {
-    // The last segment that begins before `index` may hold the entry at it.
+    // Keep the last segment that begins before `index`, because it may hold the entry at that index.
     const needed = this.#segments.findLastIndex((segment) => segment.index < index);
     this.#released = Math.max(this.#released, needed);
   }
@@ -216,7 +216,8 @@ export class FileWal implements Wal {
       this.#entryCount = 0;
       try {
         if (mayBlock) {
-          // The caller finishes its turn first, so that the followers write at the same time as their leader.
+          // Let the caller finish its synchronous work before blocking, so that the followers write at the same time as
+          // their leader.
           await Promise.resolve();
           const syncStartedAt = performance.now();
           this.#file.writeBlocking(bytes);

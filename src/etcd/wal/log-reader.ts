@@ -110,7 +110,8 @@ function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord |
     if (!(error instanceof RefusedError)) throw error;
     return problem(error.message, { cause: error });
   }
-  // A segment's first record carries the running checksum. A reader that starts there has none to compare.
+  // A segment's first record carries the running checksum. A reader that starts at that segment has no checksum of its
+  // own yet, so it accepts the record's.
   const expected = record.type === RecordType.crc ? crc : crc32c(record.data, crc);
   if (record.crc === expected || (record.type === RecordType.crc && crc === 0)) return record;
   return problem(`the checksum is ${paddedHex(record.crc, 8)} and should be ${paddedHex(expected, 8)}`);

@@ -1,17 +1,18 @@
 /**
- * Decides whether a flush may block the main thread, which saves two switches between threads. That pays only for a
- * single client that sends one write after another to a fast disk. Pure: callers pass monotonic milliseconds.
+ * Decides whether a flush may block the main thread, which saves two switches between threads. Blocking only pays off
+ * during a run of small flushes, when a single client sends one write after another to a fast disk. Pure: callers pass
+ * monotonic milliseconds.
  *
- * A disk that stalls in such a run blocks the member for one sync. Later flushes use the thread pool again.
+ * If the disk stalls during such a run, the member is blocked for one sync. Later flushes use the thread pool again.
  */
 
 /** A flush with more entries ends the run. A follower that is slightly behind gets two at a time. */
 const ENTRIES_MAX = 2;
 /** A longer pause between two flushes ends the run. */
 const PAUSE_MS_MAX = 20;
-/** Flushes may block once the run has this many. */
+/** Flushes may block once the run is this many flushes long. */
 const RUN_LENGTH = 16;
-/** The limit for the mean duration of about the last RUN_LENGTH flushes. */
+/** Flushes may block only while the mean duration of about the last RUN_LENGTH flushes is within this limit. */
 const MEAN_MS_MAX = 2.5;
 
 export class LoneWrites {
@@ -19,7 +20,7 @@ export class LoneWrites {
   #meanMs = 0;
   #endedAt = Number.NEGATIVE_INFINITY;
 
-  /** Call before each flush. @param entries The number of entries in it. @returns Whether it may block. */
+  /** Call before each flush. Returns whether the flush may block. @param entries The number of entries in the flush. */
   begin(entries: number, now: number): boolean {
     const isInRun = entries <= ENTRIES_MAX && now - this.#endedAt <= PAUSE_MS_MAX;
     this.#length = isInRun ? this.#length + 1 : 0;

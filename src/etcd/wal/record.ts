@@ -15,7 +15,7 @@ export interface WalRecord {
   readonly type: RecordType;
   /** CRC-32C of all data so far, this record's included; in a record of type crc, of all data before it. */
   readonly crc: number;
-  /** A view; empty in a record of type crc. */
+  /** A view into the decoded bytes. It is empty in a record of type crc. */
   readonly data: Uint8Array;
 }
 
@@ -35,7 +35,7 @@ export function decodeRecord(bytes: Uint8Array): WalRecord {
   return { type, crc, data };
 }
 
-/** etcd 3.5 requires `confState` for every index above 0. */
+/** Encodes a snapshot mark. etcd 3.5 requires `confState` for every index above 0. */
 export function encodeMark({ index, term, confState }: SnapshotMark): Uint8Array {
   const writer = new Writer();
   writer.uint(1, index);

@@ -40,7 +40,7 @@ export class SegmentFile {
     this.#reserved = reserved;
   }
 
-  /** Creates a sparse file of `reserved` bytes. @param isDurable False skips all syncs. */
+  /** Creates a sparse file of `reserved` bytes. @param isDurable If false, all syncs are skipped. */
   static async create(path: string, reserved: number, isDurable: boolean): Promise<SegmentFile> {
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
     const fd = await openFile(path, isDurable ? flags | SYNC_FLAG : flags, 0o600);
@@ -117,7 +117,10 @@ export class SegmentFile {
     return isFilling ? [bytes, AHEAD.subarray(0, this.#reserved - end)] : [bytes];
   }
 
-  /** Returns what is left after a write, which may be short, for example on a nearly full disk. */
+  /**
+   * Advances the offset after a write, and returns the bytes that are still unwritten. A write may be short, for
+   * example on a nearly full disk.
+   */
   #advance(buffers: readonly Uint8Array[], written: number): Uint8Array[] {
     if (written === 0) throw new Error("the system wrote nothing");
     this.#offset += written;

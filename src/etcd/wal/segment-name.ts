@@ -25,7 +25,9 @@ export function parseSegmentName(name: string): SegmentName | undefined {
   return Number.isSafeInteger(sequence) && Number.isSafeInteger(index) ? { sequence, index } : undefined;
 }
 
-/** Returns the segments from the last one that may hold the entry at `index`, or undefined if that is missing. */
+/**
+ * Drops the segments before the one that may hold the entry at `index`. Returns undefined if that segment is missing.
+ */
 export function segmentsFrom(
   names: readonly SegmentName[],
   index: number,

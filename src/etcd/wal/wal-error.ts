@@ -5,7 +5,7 @@ import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
 const REPLACE =
   "restore the data directory from a backup, or remove this member from the cluster and add it again with an empty data directory";
 
-/** Damage that a power failure cannot explain. Nothing after it can be trusted. */
+/** The error for damage that a power failure cannot explain. Nothing after the damage can be trusted. */
 export function corrupt(
   file: string,
   offset: number,
@@ -18,14 +18,14 @@ export function corrupt(
   });
 }
 
-/** The segments do not match each other or the snapshot. */
+/** The error for segments that do not match each other or the snapshot. */
 export function mismatch(directory: string, what: string): EnvironmentError {
   return new EnvironmentError("wal_mismatch", `the log in ${directory} cannot be used: ${what}`, {
     advice: `check --data-dir and --wal-dir first; ${REPLACE}`,
   });
 }
 
-/** A failure to open or create the log. */
+/** The error for a failure to open or create the log. */
 export function unusable(directory: string, error: unknown): EnvironmentError {
   if (error instanceof EnvironmentError) return error;
   const text = messageOf(error);
@@ -38,7 +38,7 @@ export function unusable(directory: string, error: unknown): EnvironmentError {
   });
 }
 
-/** A failed write. It is fatal, because the state of the disk is unknown. */
+/** The error for a failed write. It is fatal, because the state of the disk is unknown. */
 export function writeFailed(directory: string, error: unknown): EnvironmentError {
   const text = messageOf(error);
   const advice = isFull(error) ? "the disk is full: free some space there" : "check the disk";

@@ -16,7 +16,10 @@ import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName } from "./segment-name.ts";
 import { unusable } from "./wal-error.ts";
 
-/** True if the folder holds segments: the member was started before. @throws EnvironmentError wal_open */
+/**
+ * Whether the folder holds segments, which means that the member has started before.
+ * @throws EnvironmentError wal_open
+ */
 export function walExists(directory: string): boolean {
   try {
     return listSegments(directory).length > 0;

@@ -9,7 +9,7 @@ export interface Command<F extends FlagTable = FlagTable> {
   readonly more?: string;
   /** The flags in addition to the global ones. */
   readonly flags: F;
-  /** @throws Failure. The exit code is 0 otherwise. */
+  /** Runs the command. The exit code is 0 unless it throws. @throws CtlError */
   readonly run: (
     session: Session,
     args: readonly string[],
@@ -31,11 +31,11 @@ export interface CommandEntry {
   readonly summary: string;
   /** The arguments of each example. Without any, the example is the bare command. */
   readonly examples: readonly string[];
-  /** Commands load on demand, so that `get` does not pay for the imports of `watch`. */
+  /** Loads the command on demand, so that `get` does not have to wait for the imports of `watch`. */
   readonly load: () => Promise<Command>;
 }
 
-/** An entry that loads the export `name` of a module on demand. */
+/** Creates an entry that loads the export `name` of a module on demand. */
 export function from<Name extends string>(
   module: () => Promise<{ readonly [K in Name]: Command }>,
   name: Name,
@@ -55,7 +55,10 @@ export interface CommandGroup {
 /** Commands and groups by name. */
 export type Commands = Readonly<Record<string, CommandEntry | CommandGroup>>;
 
-/** Returns whole command lines. @param name The entry's full name, such as `quorate ctl lease`. */
+/**
+ * Returns an entry's examples as whole command lines.
+ * @param name The entry's full name, such as `quorate ctl lease`.
+ */
 export function examplesOf(name: string, entry: CommandEntry | CommandGroup): string[] {
   if ("commands" in entry && entry.examples === undefined)
     return Object.entries(entry.commands).flatMap(([word, child]) =>

@@ -40,7 +40,7 @@ const TARGETS: Readonly<Record<string, Target>> = {
   lease,
 };
 
-/** @throws Failure */
+/** Parses one line of comparison. @throws CtlError */
 export function readCompare(line: string): Compare {
   const [whole, name = "", key = "", operator = "", text = ""] = COMPARISON.exec(line) ?? [];
   const keyText = unquoted(key);

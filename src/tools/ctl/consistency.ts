@@ -7,7 +7,7 @@ export const CONSISTENCY = withChoices(
   text("l (linearizable), or s (serializable, may be stale)", "l"),
 );
 
-/** @throws Failure */
+/** Whether the value of `--consistency` asks for a serializable read. @throws CtlError for an unknown value. */
 export function isSerializable(consistency: string): boolean {
   if (consistency === "l" || consistency === "s") return consistency === "s";
   throw new Failure(

@@ -27,8 +27,9 @@ const OTHER_VARIABLES: readonly string[] = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", 
 const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];
 
 /**
+ * Runs a command line, and returns the exit code.
  * @param help Prints the help of an entry, such as `quorate ctl lease`, and returns the exit code.
- * @returns the exit code. @throws RemovedCommandError
+ * @throws RemovedCommandError
  */
 export async function runCtl(
   argv: readonly string[],
@@ -84,7 +85,10 @@ export async function runCtl(
   }
 }
 
-/** A misspelled flag is rejected, but a misspelled variable would otherwise be ignored silently. */
+/**
+ * Warns about unknown `ETCDCTL_` variables. A misspelled flag is rejected, but a misspelled variable would otherwise be
+ * ignored silently.
+ */
 function warnOfUnknown(environment: Environment): void {
   const known = [{ flags: GLOBAL_FLAGS }];
   for (const name of unknownVariables(environment, known, PREFIX))
@@ -92,7 +96,10 @@ function warnOfUnknown(environment: Environment): void {
       process.stderr.write(`warning: ${unknownVariableWarning(name, known, PREFIX)}\n`);
 }
 
-/** An empty message means that the command has already printed the error. Both texts may quote a server. */
+/**
+ * Prints an error and its hint, and returns the exit code. An empty message means that the command has already printed
+ * the error. Both texts are sanitized, because they may quote a server.
+ */
 function fail(exitCode: number, message: string, hint = ""): number {
   const text = `${message === "" ? "" : `Error: ${message}\n`}${hint === "" ? "" : `hint: ${hint}\n`}`;
   process.stderr.write(hideUrlSecrets(text).split("\n").map(printable).join("\n"));

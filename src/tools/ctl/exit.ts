@@ -16,8 +16,9 @@ export const ExitCode = {
 } as const;
 
 /**
- * Ends the command with `Error: MESSAGE` and the hint on standard error. The message is etcdctl's if it has one. It is
- * empty if the command has already printed the error. Without a hint, a failed call in `cause` supplies one.
+ * Ends the command with `Error: MESSAGE` and a hint on standard error. Where etcdctl has a message for the same case,
+ * use that message. An empty message means that the command has already printed the error. If `cause` is a failed call,
+ * the hint is derived from it.
  */
 export class Failure extends Error {
   readonly exitCode: number;
@@ -31,7 +32,7 @@ export class Failure extends Error {
   }
 }
 
-/** @throws Failure with exit code 128. */
+/** Rejects the command's arguments. @throws CtlError with exit code 128. */
 export function refuse(message: string, hint?: string): never {
   throw new Failure(ExitCode.badArguments, message, hint);
 }
@@ -42,14 +43,17 @@ export function singleArgument(args: readonly string[], message: string, hint?: 
   return first === undefined || args.length > 1 ? refuse(message, hint) : first;
 }
 
-/** Returns a handler for `catch` that throws a Failure. @param wrap Puts the error's text into a sentence. */
+/**
+ * Returns a handler for `catch` that rethrows the error as a CtlError.
+ * @param wrap Builds the message from the error's text.
+ */
 export function failWith(exitCode: number, wrap = (why: string) => why): (error: unknown) => never {
   return (error) => {
     throw error instanceof Failure ? error : new Failure(exitCode, wrap(textOf(error)), undefined, error);
   };
 }
 
-/** Returns etcdctl's message for a failed call, or for a problem such as a full disk. Throws any other error again. */
+/** Returns etcdctl's message for a failed call, or for a problem such as a full disk. Rethrows any other error. */
 export function textOf(error: unknown): string {
   if (error instanceof RpcError) return isKnownToGo(error) ? error.message : goErrorText(error);
   if ([Failure, EnvironmentError, RefusedError].some((kind) => error instanceof kind))

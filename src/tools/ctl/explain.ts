@@ -6,10 +6,10 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Session } from "./session.ts";
 
 const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
-/** The failures that a server other than a member can cause. */
+/** Matches the failures that occur if the endpoint is some other server and not a member. */
 const WRONG_SERVER = /code = Unimplemented |unexpected HTTP status|^Unable to fetch the alarm/;
 
-/** A timeout looks the same for a slow disk, a partition and lost members, so this names only checks. */
+/** A timeout looks the same for a slow disk, a partition and lost members, so this hint only suggests what to check. */
 const NO_MAJORITY =
   "the cluster is overloaded or has no quorum (more than half of its members): 'member list' shows the members, " +
   "'endpoint status --cluster' shows which ones answer, and 'quorate doctor ENDPOINT' looks for the cause";
@@ -49,7 +49,11 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   tooManyLearners: "promote or remove the existing learner first: 'member list' shows it",
 };
 
-/** @param text The result of `textOf`. @param endpoints The endpoints of the call, by default all. */
+/**
+ * Returns a hint for a failed call, if there is one.
+ * @param text The result of `formatCtlError`.
+ * @param endpoints The endpoints of the call, by default all.
+ */
 export async function hintFor(
   session: Session,
   text: string,

@@ -18,7 +18,7 @@ import type { Environment } from "#lib/flags/parse.ts";
 import { rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
-/** Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
+/** Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. */
 export const GLOBAL_FLAGS = {
   endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints", "", "DOMAIN")),

@@ -5,12 +5,12 @@ import { refuse } from "./exit.ts";
 const SIGNED_MAX = 2n ** 63n - 1n;
 const UNSIGNED_MAX = 2n ** 64n - 1n;
 
-/** @param prefix The start of the error message. @throws Failure */
+/** Parses a lease ID, which is signed. @param prefix The start of the error message. @throws CtlError */
 export function leaseId(text: string, prefix = "bad lease ID arg"): bigint {
   return parse(text, "ParseInt", SIGNED_MAX, (why) => refuse(`${prefix} (${why}), expecting ID in Hex`));
 }
 
-/** @throws Failure */
+/** Parses a member ID, which is unsigned. @throws CtlError */
 export function parseMemberId(
   text: string,
   message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,

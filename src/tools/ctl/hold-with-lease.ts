@@ -11,11 +11,17 @@ export interface LeaseHold {
   readonly lease: bigint;
   /** Aborts when the process is interrupted. */
   readonly signal: AbortSignal;
-  /** Prints the key and holds it until the process is interrupted. @throws Failure with `expired`. */
+  /**
+   * Prints the key and holds it until the process is interrupted.
+   * @throws CtlError with the message `expired` if the lease is lost first.
+   */
   readonly keep: (key: Uint8Array, expired: string) => Promise<void>;
 }
 
-/** @param ttl The seconds until the lease expires if this process dies. */
+/**
+ * Grants a lease, keeps it alive during `run`, and then releases it.
+ * @param ttl The seconds until the lease expires if this process dies.
+ */
 export async function holdWithLease(
   session: Session,
   ttl: number,

@@ -48,7 +48,10 @@ export async function promptPassword(prompt: string): Promise<string> {
   }
 }
 
-/** @param given `NAME:PASSWORD`, or only `NAME`, in which case `prompt` supplies the password. */
+/**
+ * Splits a user argument into name and password.
+ * @param given `NAME:PASSWORD`, or only `NAME`, in which case `prompt` supplies the password.
+ */
 export async function readCredentials(given: string, prompt: () => Promise<string>) {
   const [name = "", password = await prompt()] = given.split(/:(.*)/s);
   return { name, password };

@@ -7,7 +7,7 @@ import { refuse } from "./exit.ts";
 
 export interface RequestedKeyRange {
   readonly key: Uint8Array;
-  /** Empty for one key, a zero byte for all that follow. */
+  /** Empty for a single key, or a zero byte for all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
 }
 
@@ -19,7 +19,7 @@ export const RANGE_FLAGS = {
 const ZERO = Uint8Array.of(0);
 const NONE = new Uint8Array();
 
-/** @throws Failure */
+/** Builds the range from `KEY [RANGE_END]`, `--prefix` and `--from-key`. @throws CtlError */
 export function parseKeyRange(
   args: readonly string[],
   { prefix, fromKey }: FlagValues<typeof RANGE_FLAGS>,

@@ -1,12 +1,15 @@
-/** The member list, also from a cluster that has lost its quorum. */
+/** Fetches the member list, even from a cluster that has lost its quorum. */
 
 import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Session } from "./session.ts";
 
-/** Falls back to the member's local list, with a warning, if no quorum confirms it in time. @throws RpcError */
+/**
+ * Returns the member list. If no quorum confirms it in time, this warns and returns the member's local list.
+ * @throws RpcError
+ */
 export async function listMembers(session: Session): Promise<MemberListResponse> {
-  // The local list comes first, so that an unreachable member costs one timeout and not two.
+  // Fetch the local list first, so that an unreachable member costs one timeout instead of two.
   const local = await session.call(Cluster.MemberList, { linearizable: false });
   try {
     return await session.call(Cluster.MemberList, { linearizable: true });
@@ -17,7 +20,10 @@ export async function listMembers(session: Session): Promise<MemberListResponse>
   }
 }
 
-/** etcd reports an expired deadline with the code Unknown if it notices before the client does. */
+/**
+ * Whether the read failed for lack of a quorum. The message is compared because etcd reports an expired deadline with
+ * the code Unknown if it notices before the client does.
+ */
 const isUnconfirmed = (error: unknown): boolean =>
   error instanceof RpcError &&
   (error.code === Code.unavailable || error.message === "context deadline exceeded");

@@ -16,7 +16,7 @@ import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
 
 const RETRY_MS = 250;
-/** Ends the watch when the member has no leader, instead of waiting on stale data. */
+/** Metadata that ends the watch when the member has no leader, so that the watch does not wait on stale data. */
 const NEEDS_LEADER = { hasleader: "true" };
 
 export class ResumingWatch {

@@ -11,7 +11,7 @@ export interface ProgramFailure {
   readonly message: string;
 }
 
-/** @returns undefined if the program succeeded. */
+/** Runs a program until it exits. Returns how it failed, or undefined if it succeeded. */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
   environment: Environment,

@@ -28,24 +28,27 @@ export class Session implements Invocation {
     this.environment = environment;
   }
 
-  /** The timeout of unary calls. With it, a session can be passed as the options of a call. */
+  /** The timeout of unary calls. This getter lets a session be passed as the options of a call. */
   get timeoutMs(): number {
     return this.values.commandTimeout;
   }
 
-  /** Resolves the flags once. It rejects an unknown output format, before a call can change anything. @throws Failure */
+  /**
+   * Resolves the client's options once. An unknown output format is rejected here, before a call can change anything.
+   * @throws CtlError
+   */
   async clientOptions(): Promise<ClientOptions> {
     formatNamed(this.values.writeOut);
     const { clientOptions } = await import("./connection/client-options.ts");
     return (this.#options ??= clientOptions(this));
   }
 
-  /** Returns the client for all endpoints, which has logged in. @throws Failure */
+  /** Returns the shared client for all endpoints, already logged in. @throws CtlError */
   client(): Promise<GrpcClient> {
     return (this.#client ??= this.open());
   }
 
-  /** Opens a further client, which closes with the session. @throws Failure */
+  /** Opens another client, which is closed with the session. @throws CtlError */
   async open(endpoint?: string): Promise<GrpcClient> {
     const options = await this.clientOptions();
     const { GrpcClient } = await import("#wire/client/grpc-client.ts");
@@ -55,12 +58,15 @@ export class Session implements Invocation {
     return client;
   }
 
-  /** @throws RpcError; Failure if the client cannot be opened. */
+  /** Makes a unary call. @throws RpcError; CtlError if the client cannot be opened. */
   async call<Q, R>(method: RpcMethod<Q, R>, request: Q, options: CallOptions = this): Promise<R> {
     return (await this.client()).call(method, request, options);
   }
 
-  /** Makes a call and prints its response. JSON and protobuf follow from the method, unless `formats` has them. */
+  /**
+   * Makes a call and prints its response. The JSON and protobuf formats are derived from the method, unless `formats`
+   * overrides them.
+   */
   async callAndPrint<Q, R>(
     method: RpcMethod<Q, R>,
     request: Q,
@@ -72,12 +78,15 @@ export class Session implements Invocation {
     return response;
   }
 
-  /** @throws Failure if the result does not have the format of `--write-out`. */
+  /** Prints a result. @throws CtlError if the result does not support the format of `--write-out`. */
   print<R>(formats: Formats<R>, result: R): void {
     write(printed(formats, result, this.values));
   }
 
-  /** Turns SIGINT and SIGTERM into a request for a clean stop. A repeated signal ends the process. */
+  /**
+   * Returns a signal that aborts on SIGINT or SIGTERM, so that the command can stop cleanly. Sending the same signal
+   * again ends the process.
+   */
   interruption(): AbortSignal {
     const controller = new AbortController();
     for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort());

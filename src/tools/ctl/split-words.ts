@@ -4,7 +4,7 @@ import { ExitCode, Failure } from "./exit.ts";
 
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
 
-/** @throws Failure */
+/** Returns the words without their quotes. @throws CtlError for an invalid escape sequence. */
 export function splitWords(line: string): readonly string[] {
   return (line.match(WORD) ?? []).map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);

@@ -11,7 +11,8 @@ interface Directories {
 }
 
 /**
- * @param work Receives the path of `member/snap` and runs under the lock.
+ * Locks a member's data directory, which fails if the member is running, and runs `work`.
+ * @param work Receives the path of `member/snap`.
  * @throws RefusedError no_database; EnvironmentError data_dir_in_use
  */
 export async function withStoppedMember<T>(
@@ -32,7 +33,10 @@ export async function withStoppedMember<T>(
   }
 }
 
-/** Checks the directory that a command is about to fill. @throws RefusedError dir_used, in etcdutl's words. */
+/**
+ * Checks that a directory that a command is about to fill is empty or missing.
+ * @throws RefusedError dir_used, with etcdutl's message.
+ */
 export function refuseUsed(flag: string, directory: string): void {
   try {
     if (!existsSync(directory) || readdirSync(directory).length === 0) return;

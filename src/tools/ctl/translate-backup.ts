@@ -31,7 +31,7 @@ function isKept({ type, data }: Entry): boolean {
   return method !== "PUT" || attributesOwner(path) === undefined;
 }
 
-/** @param tree A saved v2 store. */
+/** Replaces the members in a v2 store with the single new member. @param tree A saved v2 store. */
 export function translateTree(tree: Uint8Array, clusterId: bigint, member: Member): Uint8Array {
   const store = new TreeStore();
   store.recover(tree);

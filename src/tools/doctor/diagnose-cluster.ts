@@ -30,7 +30,9 @@ import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from 
 import { tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
-  /** For client URLs. Like the next two, it applies when no member's settings provide any files. */
+  /**
+   * The TLS files for client URLs. These and the next two sets are used only if no member's settings provide any files.
+   */
   readonly tls: TlsFiles;
   readonly serviceTls: TlsFiles;
   readonly peerTls: TlsFiles;
@@ -40,11 +42,11 @@ export interface DiagnoseOptions {
   readonly nameServers?: readonly HostPort[];
   /** Returns the join URL that the given one is replacing. */
   readonly findPrevious?: (joinUrl: string) => string | undefined;
-  /** Opens the way to a cluster's agents. @param dataDir That of the examined member, or empty. */
+  /** Prepares access to a cluster's agents. @param dataDir The examined member's data directory, or empty. */
   readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
 }
 
-/** The codes under which a finding about a member's peer URL recurs for its client URL. */
+/** Maps the code of a finding about a member's peer URL to the code that the same problem has at its client URL. */
 const CLIENT_URL_CODES: Partial<Record<FindingCode, FindingCode>> = {
   peer_refused: "member_down",
   peer_silent: "member_down",
@@ -66,7 +68,7 @@ export interface Founders {
   readonly signed?: VerifiedState;
 }
 
-/** Judges a token, and returns the peers to ask next. @param what The token as the report names it. */
+/** Assesses a token, and returns the peers to query next. @param what The token's name in the report. */
 export function diagnoseToken(
   what: string,
   facts: TokenFacts | SignedFacts,
@@ -105,7 +107,7 @@ export function diagnoseToken(
   };
 }
 
-/** Judges a domain's SRV records, and returns the targets that have an address as the peers to ask next. */
+/** Assesses a domain's SRV records, and returns the targets that have an address as the peers to query next. */
 export async function diagnoseDns(
   question: Pick<DnsFacts, "domain" | "suffix" | "reader">,
   self: ExaminedMember | undefined,
@@ -153,7 +155,7 @@ export async function diagnosePeers(
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
   // A running cluster's member list is more current than the list that founded it.
   const running = likeliestCluster(peers, listing);
-  // This flag is for the case that the other members are lost.
+  // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
   const members = running?.members ?? [];
@@ -210,13 +212,16 @@ export async function diagnosePeers(
     now: new Date(),
     isAutoTls: config?.clientTls.autoTls === true,
   });
-  // Problems that the peers section has reported are not repeated.
+  // Do not repeat problems that the peers section has already reported.
   const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code]));
   const findings = health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed");
   return [section, { ...health, findings }];
 }
 
-/** A former member's address may answer with an old list, or for another cluster. */
+/**
+ * Picks the member list that most peers agree on, preferring the token's cluster. The peers can disagree, because a
+ * former member's address may respond with an old list, or for another cluster.
+ */
 function likeliestCluster(
   peers: readonly PeerFacts[],
   listing: Listing | undefined,
@@ -232,7 +237,10 @@ function likeliestCluster(
 export const peerAddressesOf = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>
   members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
 
-/** The cluster keeps the peer URL that a member first had, whatever its flags say later. */
+/**
+ * Reports a copied data directory or a changed peer URL. The cluster keeps a member's original peer URL, even if the
+ * member's flags change later.
+ */
 function judgeIdentity(
   { config, disk, isStopped = false }: Context,
   members: readonly Member[],
@@ -259,7 +267,7 @@ function judgeIdentity(
   ];
 }
 
-/** Reports why there is no peer to ask, unless the member is simply alone. */
+/** Reports why there is no peer to query, unless the member is simply alone. */
 function withoutPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
   const finding =
     isNew && config?.initialClusterState === "existing"

@@ -9,7 +9,7 @@ import { trySecret } from "./try/secret.ts";
 
 const NO_USER = { user: "", password: "", insecureTransport: false, insecureSkipTlsVerify: false };
 
-/** @throws UsageError or EnvironmentError for unusable TLS files. */
+/** Examines the token, the peers and the agents. @throws UsageError or EnvironmentError for unusable TLS files. */
 export async function diagnoseJoinUrl(
   joinUrl: string,
   options: DiagnoseOptions,

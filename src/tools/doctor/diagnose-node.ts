@@ -1,4 +1,7 @@
-/** Examines one member in the order of its start, so that a cause is reported before its effects. */
+/**
+ * Examines one member. The checks follow the order in which a member starts, so that a cause is reported before its
+ * effects.
+ */
 
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/local-socket.ts";
@@ -44,7 +47,10 @@ import { tryWildcard } from "./try/wildcard.ts";
 const RUN_THERE =
   "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";
 
-/** @param earlier The members that the same report has already examined. */
+/**
+ * Returns the report's sections for one member.
+ * @param earlier The members that the same report has already examined.
+ */
 export async function diagnoseNode(
   node: InspectedSettings,
   earlier: readonly NodeConfig[],
@@ -60,7 +66,7 @@ export async function diagnoseNode(
   const disk = isVisible ? askDisk(config) : undefined;
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
   const isRegistered = isVisible && hasRegistered(config);
-  // A former proxy that may replace a member decides again at each start.
+  // A former proxy with a join URL may not stay a proxy: it checks at each start whether it can replace a member.
   const staysProxy = disk?.kind === "proxy" && !join?.hasJoinUrl;
   const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;
@@ -81,7 +87,8 @@ export async function diagnoseNode(
       ? undefined
       : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
   const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
-  // A member with data starts without its secret, but doctor cannot follow it to its token or make its certificates.
+  // A member with data can start without the secret. But without it, doctor can neither find the member's token nor
+  // derive its certificates.
   const lacksSecret = join?.hasJoinUrl === true && key === undefined;
   const settings = [
     ...findings,
@@ -199,7 +206,10 @@ async function diagnoseListeners(
   return { section: { name: "listen", seen, findings: [...findings, ...advertised] }, isStopped };
 }
 
-/** @param data The member's data directory, if it has a log. */
+/**
+ * Finds the founding peers in `--initial-cluster`, DNS or the token.
+ * @param data The member's data directory, if it has a log.
+ */
 async function diagnoseFounders(
   config: NodeConfig,
   launch: Launch,
@@ -252,7 +262,7 @@ async function diagnoseFounders(
     });
   }
   const { section } = found;
-  // A signed token matters for as long as its cluster lives.
+  // Unlike an open token, a signed token still matters after the first start, so its errors are not downgraded.
   if (looksLikeJoinUrl(config.discovery))
     return data === undefined ? found : { ...found, isIncomplete: false };
   if (
@@ -273,11 +283,15 @@ async function diagnoseFounders(
   return { ...found, isIncomplete: false, section: { ...section, findings } };
 }
 
-/** A member with a log contacts the members in that log. A running member can also name them itself. */
+/**
+ * Adds the peers from the member's log, which are the peers that it will contact. The member's own URLs are included,
+ * because a running member can list its peers.
+ */
 function withStoredPeers(found: Founders, config: NodeConfig, disk: DiskFacts | undefined): Founders {
   if (found.isIncomplete) return found;
   const stored = disk?.members?.current ?? [];
-  // The configured members are asked only if the log has no others: they may be the cluster that was meant.
+  // Query the configured members only if the log has no other members. In that case, they may be the cluster that this
+  // member was meant to join.
   const peers = [
     ...peerAddressesOf(stored),
     ...((disk?.members?.added ?? 0) > 1 ? [] : found.peers),

@@ -20,7 +20,10 @@ export interface LocalService {
   readonly publicUrl: string | undefined;
 }
 
-/** Whether a URL that gave no member's status is a discovery service. A member's URL always has a port. */
+/**
+ * Whether an endpoint that returned no member status is a discovery service. An https URL without a port is taken for a
+ * service, because a member's URL always has a port.
+ */
 export async function leadsToService(
   { url, status, connection }: EndpointFacts,
   probe: ServerProbe,
@@ -31,7 +34,8 @@ export async function leadsToService(
 }
 
 /**
- * @param known The service's own description, for the case that `url` is unreachable.
+ * Examines a service and the DNS zones that it serves.
+ * @param known The service's own description, which is used if `url` is unreachable.
  * @param certFile The service's own certificate, if it is known.
  */
 export async function diagnoseService(
@@ -49,7 +53,7 @@ export async function diagnoseService(
   return [judgeOutside(facts, new Date()), ...zones];
 }
 
-/** Checks the service at its local address, and then at the address that its users have. */
+/** Checks the service at its local address, and then at its public address. */
 export async function diagnoseLocalService(
   { url, certFile, publicUrl }: LocalService,
   probe: ServerProbe,
@@ -64,7 +68,7 @@ export async function diagnoseLocalService(
   return [local, ...(await diagnoseService(publicUrl, probe, facts.about, certFile))];
 }
 
-/** A private service's own certificate needs no CA. Its names and dates are still checked. */
+/** Trusts a private service's own certificate without a CA. Its names and dates are still checked. */
 function trusting(connection: ProbeResult, certFile: string): ProbeResult {
   if (connection.type !== "connected" || connection.shown === undefined || certFile === "") return connection;
   const { certificate } = connection.shown;

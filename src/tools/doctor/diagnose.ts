@@ -46,7 +46,10 @@ const WITHOUT_SECRET: ReportSection = {
   ],
 };
 
-/** @throws EnvironmentError for doctor's own TLS files. */
+/**
+ * Examines the subject, and returns the sections of the report.
+ * @throws EnvironmentError if doctor's own TLS files are unusable.
+ */
 export async function diagnose(
   subject: Subject,
   options: DiagnoseOptions,
@@ -105,14 +108,14 @@ export async function diagnose(
     for (const endpoint of health.endpoints) {
       if (subject.endpoints.includes(endpoint.url) && (await leadsToService(endpoint, serviceProbe)))
         sections.push(...(await diagnoseService(endpoint.url, serviceProbe)));
-      // The service's machine need not run a member.
+      // The service's machine may not run a member, so a refused connection is not reported there.
       else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
         endpoints.push(endpoint);
     }
     if (endpoints.length > 0)
       sections.push(judgeHealth({ ...health, endpoints, now: new Date(), isAutoTls: false }));
   }
-  // Any message that quotes a setting may quote a join URL.
+  // Hide secrets everywhere, because any message that quotes a setting may contain a join URL.
   return sections.map(({ name, seen, findings }) => ({
     name,
     seen: hideSecrets(seen),

@@ -1,11 +1,11 @@
-/** Doctor's DNS lookups. A question to one name server uses dns2, which shows flags and referrals. */
+/** Doctor's DNS lookups. Queries to a specific name server use dns2, which exposes flags and referrals. */
 
 import { connect, isIPv6 } from "node:net";
 import { Packet, UDPClient } from "dns2";
 import { openResolver, systemResolver } from "#lib/resolver.ts";
 
 const PORT = 53;
-/** A datagram may get lost. */
+/** A UDP query is sent again, because a datagram may get lost. */
 const DNS_TRIES = 2;
 
 type RecordType = "SRV" | "SOA" | "A" | "AAAA";
@@ -14,11 +14,11 @@ type RecordType = "SRV" | "SOA" | "A" | "AAAA";
 export const resolverWithin = (timeoutMs: number): ReturnType<typeof openResolver> =>
   openResolver({ timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES });
 
-/** Returns an empty list if the host does not resolve. */
+/** Returns a host's addresses, or an empty list if it does not resolve. */
 export const addressesOf = (host: string): Promise<readonly string[]> =>
   systemResolver.addresses(host).catch(() => []);
 
-/** Asks without recursion. @returns undefined if no answer arrives in time. */
+/** Queries a name server without recursion. Returns undefined if no answer arrives in time. */
 export async function queryServer(
   address: string,
   name: string,
@@ -40,7 +40,10 @@ export async function queryServer(
   return undefined;
 }
 
-/** dns2's own TCP client has no time limit, and cannot connect to an IPv6 address. */
+/**
+ * Queries a name server over TCP. This does not use dns2's own TCP client, which has no timeout and cannot connect to
+ * an IPv6 address.
+ */
 export async function queryOverTcp(
   host: string,
   name: string,

@@ -1,4 +1,7 @@
-/** Finds the version of the etcd that a member will run, without running it: doctor may be root, and the file untrusted. */
+/**
+ * Finds the version of the etcd that a member will run. The binary is read instead of run, because doctor may run as
+ * root and the file may be untrusted.
+ */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { Launch } from "./files/launch.ts";
@@ -8,7 +11,7 @@ const API_MODULE = "dep\tgo.etcd.io/etcd/api/v3\tv";
 /** A larger file is not read. */
 const BINARY_BYTES_MAX = 128 * 1024 * 1024;
 
-/** @returns For example `3.7`, or undefined if the version is unknown. */
+/** Returns the minor version, such as `3.7`, or undefined if it is unknown. */
 export function findRelease({ image, executable = "etcd", site, environment }: Launch): string | undefined {
   if (image !== undefined) return /etcd[^/:]*:v?(3\.\d+)/.exec(image)?.[1];
   const folders = (environment["PATH"] ?? process.env["PATH"] ?? "").split(delimiter);

@@ -1,10 +1,15 @@
-/** The codes of doctor's findings. Scripts rely on them, and a misspelt one does not compile. Pure. */
+/**
+ * The codes of doctor's findings. Scripts rely on them, so they are a type, and a misspelt code does not compile. Pure.
+ */
 
 import type { StatusCode } from "#agent/rules/status/status-finding.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { CertificateFaultCode } from "#wire/pki/certificate-fault-code.ts";
 
-/** The node's errors keep their codes, and the agents' findings have those of `quorate status`. */
+/**
+ * A finding that comes from a node's error keeps that error's code. A finding from the agents has the same code as in
+ * `quorate status`.
+ */
 export type FindingCode =
   | ErrorCode
   | StatusCode

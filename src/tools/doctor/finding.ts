@@ -43,7 +43,7 @@ export function errorFrom(code: FindingCode, { problem, advice }: Problem): Find
   return error(code, problem, advice ?? "see `quorate docs reference/errors`");
 }
 
-/** These errors usually follow from another one. */
+/** These errors are usually the effect of another error. */
 const EFFECTS: ReadonlySet<FindingCode> = new Set([
   "token_incomplete",
   "token_unreported",
@@ -55,7 +55,7 @@ const EFFECTS: ReadonlySet<FindingCode> = new Set([
   "leader_changes",
 ]);
 
-/** Puts causes before their effects, then the checks that were not made, then advice. */
+/** Sorts findings by importance: causes, then their effects, then the checks that were not made, then warnings. */
 export function likeliestFirst(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ severity, code }: Finding): number =>
     ({ error: EFFECTS.has(code) ? 1 : 0, unchecked: 2, warning: 3 })[severity];
@@ -68,7 +68,7 @@ export const moveAway = (dataDir: string): string => {
   return `if you no longer need the data, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and restart it`;
 };
 
-/** `2 of 3 members answer`, `the only member answers` */
+/** Returns a phrase such as `2 of 3 members answer` or `the only member answers`. */
 export function answering(count: number, total: number, noun: string): string {
   if (total === 1) return `the only ${noun} ${count === 1 ? "answers" : "does not answer"}`;
   return `${count} of ${total} ${noun}s ${count === 1 ? "answers" : "answer"}`;

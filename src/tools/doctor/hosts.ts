@@ -9,21 +9,26 @@ export interface AdvertisedMember {
 
 type Reach = "network" | "local" | "none";
 
-/** @param host An IPv6 address must have no brackets. */
+/** Whether the host means all addresses. @param host An IPv6 address must have no brackets. */
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
-/** Does not resolve names. @param host An IPv6 address must have no brackets. */
+/**
+ * Whether the host is a loopback address or `localhost`. Names are not resolved.
+ * @param host An IPv6 address must have no brackets.
+ */
 export const isLoopback = (host: string): boolean =>
   host === "localhost" || host === "::1" || /^127(?:\.\d+){3}$/.test(host);
 
-/** Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`. */
+/**
+ * Says from where a URL can be reached. Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`.
+ */
 export function reachOf(url: string): Reach {
   const host = hostOf(url);
   if (isWildcard(host) || host === "") return "none";
   return isLoopback(host) ? "local" : "network";
 }
 
-/** Returns an empty string for an invalid URL. */
+/** Returns a URL's host, or an empty string for an invalid URL. */
 export function hostOf(url: string): string {
   try {
     return parseUrl(url).host;

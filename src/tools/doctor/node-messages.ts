@@ -22,7 +22,7 @@ export function nodeWarning(message: string, { code: _code, ...fields }: LogFiel
   );
 }
 
-/** Returns an error that bad input or the machine caused, and throws any other again. */
+/** Returns the error if bad input or the environment caused it, and rethrows any other error. */
 export function expectedFailure(failure: unknown): RefusedError | EnvironmentError {
   if (failure instanceof RefusedError || failure instanceof EnvironmentError) return failure;
   throw failure;

@@ -18,10 +18,14 @@ const TCP_LISTEN = "0A";
 export const listensOn = (process: Process, address: ListenAddress): boolean =>
   process.listensOn.includes("path" in address ? address.path : address.port);
 
-/** @param dataDir Undefined if it is not visible on this machine. */
+/**
+ * Lists the processes with the ports and data files that they hold.
+ * @param dataDir Undefined if it is not visible on this machine.
+ */
 export function listProcesses(dataDir: string | undefined): readonly Process[] {
   const sockets = listeningSockets();
-  // A running etcd keeps its database open, and a quorate node its lock. Inodes also match across containers.
+  // A running etcd keeps its database open, and a quorate node keeps its lock file open. Compare inodes, because they
+  // also match across containers.
   const dataFiles =
     dataDir === undefined
       ? []
@@ -46,13 +50,16 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
     });
 }
 
-/** Options of Node may precede the script. A command line with a secret in it is replaced by the process title. */
+/**
+ * Whether a command line is `quorate node`. Node's own options may precede the script. A process whose command line
+ * contains a secret replaces it with its title.
+ */
 function runsQuorateNode(words: readonly string[]): boolean {
   const script = words.findIndex((word) => /^main\.[jt]s$/.test(basename(word)));
   return script === -1 ? words[0] === "quorate node" : words[script + 1] === "node";
 }
 
-/** Source: proc_net(5). */
+/** Maps each listening socket to its port or path. Source: proc_net(5). */
 function listeningSockets(): ReadonlyMap<string, number | string> {
   const rows = (table: string): string[][] =>
     readProc(`net/${table}`)
@@ -73,7 +80,7 @@ function inodeOf(path: string): string | undefined {
   return stats && `${stats.dev}:${stats.ino}`;
 }
 
-/** A process may end at any moment, or belong to another user. */
+/** Returns undefined if a read fails, because a process may end at any moment, or belong to another user. */
 function orUndefined<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -42,8 +42,9 @@ export const WRAPPER_VARIABLES =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
 /**
- * Settings that the parser rejects become a finding, not an exception.
- * @param prepared The `quorate join` with this machine's defaults. Without it, samples stand for the name and address.
+ * Parses a member's settings. Settings that the parser rejects become a finding, not an exception.
+ * @param prepared The `quorate join` with this machine's defaults. Without it, sample values are used for the name and
+ * address.
  */
 export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettings {
   const { reasons, ...known } = withoutUnknown(given);
@@ -65,7 +66,7 @@ export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettin
   const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
   try {
     if (reasons.length > 0) {
-      // An unknown value can make any combination right, so only each name and value by itself is checked.
+      // An unknown value could make any combination of settings valid, so check only each name and value by itself.
       findings.push(notVisible(reasons.join("; ")));
       const table = launch.joinArgv === undefined ? NODE_FLAGS : WRAPPED_FLAGS;
       const flags = readEtcdFlags(table, launch.argv);
@@ -107,7 +108,7 @@ function applySamples(join: JoinCommand): JoinCommand {
   return applyDefaults(join, { name: "HOSTNAME", address: SAMPLE_ADDRESS, tlsFolder: "agent/tls" });
 }
 
-/** Adds the settings that `quorate join` applies in the member's place. */
+/** Adds the discovery settings that `quorate join` handles on the member's behalf. */
 function withWrapper(config: NodeConfig, join: JoinCommand): NodeConfig {
   const { discovery, discoveryTls, nameServers } = join.config;
   return {
@@ -171,15 +172,18 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
       ),
     ];
   }
-  // Whether a former name is a problem depends on the release; see `judgeRelease`.
+  // Whether a former name is a problem depends on the release; see `assessRelease`.
   if (code === FLAG_WARNINGS.renamed) return [];
-  // Such a flag does have an effect in etcd.
+  // A flag that has no effect in quorate does have one in etcd, so warn only for quorate.
   return launch.program !== "quorate" && code === FLAG_WARNINGS.noEffect
     ? []
     : [nodeWarning(message, fields)];
 }
 
-/** The node's parser does not see these. A shell has too many unrelated variables, so only files are checked. */
+/**
+ * Reports variables that look like settings but lack the exact `ETCD_` prefix, so the node's parser does not see them.
+ * Only files are checked, because a shell has too many unrelated variables.
+ */
 function* judgeNearMisses({ origin, environment }: Launch): Generator<Finding> {
   for (const name of origin === "" ? [] : Object.keys(environment)) {
     const bare = name.toUpperCase().replace(/^ETCD_/, "");
@@ -195,7 +199,7 @@ function* judgeNearMisses({ origin, environment }: Launch): Generator<Finding> {
   }
 }
 
-/** This happens when the command that fetches a token fails. */
+/** Reports a discovery URL that is set but empty, which happens when the command that fetches a token fails. */
 function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig): Generator<Finding> {
   const isGiven = (flag: string): boolean =>
     environment[variableName(flag, ETCD_PREFIX)] !== undefined ||

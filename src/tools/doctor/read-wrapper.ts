@@ -7,7 +7,7 @@ import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import type { Launch } from "./files/launch.ts";
 
-/** @returns undefined if the member is started directly. @throws UsageError */
+/** Parses the wrapper's flags, or returns undefined if the member is started directly. @throws UsageError */
 export function readWrapper({ joinArgv, environment }: Launch): ParsedFlags<typeof JOIN_FLAGS> | undefined {
   if (joinArgv === undefined) return undefined;
   const flags = parseFlags(JOIN_FLAGS, joinArgv, environment);
@@ -18,7 +18,7 @@ export function readWrapper({ joinArgv, environment }: Launch): ParsedFlags<type
   return flags;
 }
 
-/** Returns the files for the discovery URL that are visible on this machine. */
+/** Returns the TLS files for the discovery service, as far as they are visible on this machine. */
 export function serviceTlsOf({ discoveryTls }: NodeConfig, launch: Launch): TlsFiles {
   const local = (path = ""): string => path && (launch.site.localPath(path) ?? "");
   const bundle = local(launch.environment["SSL_CERT_FILE"]);

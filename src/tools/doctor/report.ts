@@ -9,7 +9,7 @@ const LABELS = { error: "ERROR", warning: "WARNING", unchecked: "NOT CHECKED" } 
 export const countOf = (sections: readonly ReportSection[], severity: Finding["severity"]): number =>
   sections.flatMap(({ findings }) => findings).filter((finding) => finding.severity === severity).length;
 
-/** A check that could not run counts against health, but a warning does not. */
+/** Whether there are no errors and every check could run. Warnings do not count. */
 export const isHealthy = (sections: readonly ReportSection[]): boolean =>
   countOf(sections, "error") + countOf(sections, "unchecked") === 0;
 
@@ -19,7 +19,7 @@ export function describeReport(sections: readonly ReportSection[]): string {
     `${name}: ${seen === "" ? "see below" : seen}`,
     ...findings.flatMap(({ severity, what, fix }) => [`  ${LABELS[severity]}: ${what}`, `    fix: ${fix}`]),
   ]);
-  // Names and reasons come from the network, and must not control the terminal.
+  // Escape control characters, because names and reasons come from the network.
   return [...lines, verdict(sections)].map((line) => `${printable(line)}\n`).join("");
 }
 

@@ -27,6 +27,8 @@ export interface Subject {
 const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
 
 /**
+ * Works out what to examine. Without arguments, that is the member in the `ETCD_` variables, or else the local
+ * endpoint.
  * @param args The positional arguments.
  * @param command A member's command line, with or without the program.
  * @throws UsageError for an argument of no known form.
@@ -80,7 +82,7 @@ export function readSubject(
   return subject;
 }
 
-/** The program may be missing, or have any name. */
+/** Parses the command line after `--`. The program may be missing, or have any name. */
 function launchOfCommand(command: readonly string[], environment: Environment): Launch {
   const first = command.findIndex((word) => word.startsWith("-"));
   const invocation = invocationOf(command, environment);

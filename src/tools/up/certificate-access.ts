@@ -16,7 +16,7 @@ import { clientUrl, type Plan } from "./plan.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 2000;
-/** Callers poll, and every call costs the member a TLS handshake. */
+/** The pause after a failed call. Callers poll, and every call costs the member a TLS handshake. */
 const FAILURE_PAUSE_MS = 100;
 
 export class CertificateAccess {
@@ -34,7 +34,10 @@ export class CertificateAccess {
     };
   }
 
-  /** Writes `files`, and a script that sets a shell's variables. Call it before the probes. @throws EnvironmentError folder */
+  /**
+   * Writes `files`, and a script that sets a shell's variables. Call this before the probes.
+   * @throws EnvironmentError folder
+   */
   writeClientFiles(authority: DerivedAuthority, plan: Plan): void {
     const folder = this.#folder;
     const identity = authority.issue({ commonName: "root", hosts: [], usages: ["client"] });
@@ -76,18 +79,21 @@ export class CertificateAccess {
     };
   };
 
-  /** A learner rejects this read. */
+  /** Succeeds only on a voter that has a quorum, because a learner rejects this read. */
   readonly probeRead = async (url: string): Promise<true | undefined> =>
     (await this.#call(url, KV.Range, newRangeRequest({ key: Uint8Array.of(0) }))) && true;
 
-  /** @returns undefined unless this member is a voter with a quorum. */
+  /** Returns the number of voters that a member lists, or undefined unless it is itself a voter with a quorum. */
   async countVoters(url: string): Promise<number | undefined> {
     if (!(await this.probeRead(url))) return undefined;
     const list = await this.#call(url, Cluster.MemberList, newMemberListRequest({}));
     return list?.members.filter(({ isLearner }) => !isLearner).length;
   }
 
-  /** Uses gRPC, because etcd's JSON gateway does not take the user from a certificate. */
+  /**
+   * Makes a call, and returns undefined if it fails. It uses gRPC, because etcd's JSON gateway does not take the user
+   * from a certificate.
+   */
   async #call<Q, R>(url: string, method: ClientMethod<Q, R>, request: Q): Promise<R | undefined> {
     const client = new GrpcClient({ endpoints: [url], isSecure: true, tls: this.#tls, attemptsMax: 1 });
     try {

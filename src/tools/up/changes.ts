@@ -2,7 +2,7 @@
 import { plural } from "#lib/plural.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
-/** @param founders Names of the voting members. */
+/** Returns a line for each change of state or leader. @param founders Names of the voting members. */
 export function describeChanges(
   before: readonly ProcessStatus[],
   now: readonly ProcessStatus[],

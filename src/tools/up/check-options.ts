@@ -23,7 +23,7 @@ export const FLAGS: Rule = [
 /** The upper bound is the longest delay that Node's timers accept. */
 export const MILLISECONDS = integer(1, 2 ** 31 - 1);
 
-/** @returns the names of the options that are set. @throws UsageError */
+/** Validates the options, and returns the names of those that are set. @throws UsageError */
 export function checkOptions<T extends object>(
   caller: string,
   options: T,

@@ -22,7 +22,10 @@ export interface ChildOptions {
 
 /** Only this much of the log's end is searched for the exit reason. */
 const TAIL_BYTES = 64 * 1024;
-/** The service, members and proxies log such a line after they have bound their ports. The last one is from the proxy of etcd 3.4. */
+/**
+ * The service, members and proxies log one of these lines after they have bound their ports. The last one is from the
+ * proxy of etcd 3.4.
+ */
 const READY_LINES = [
   MSG.serviceReady,
   MSG.memberReady,
@@ -30,7 +33,7 @@ const READY_LINES = [
   MSG.proxyListening,
   "listening for client requests",
 ];
-/** These flags can hide that line. */
+/** Matches the flags that can keep the ready line out of the log. */
 const LOG_FLAG = /^--?log-(?:level|output|package-levels)/;
 
 export class Child {
@@ -51,19 +54,22 @@ export class Child {
     return this.#state;
   }
 
-  /** Whether the process runs and has bound its ports. Until then, an answer on them may come from another program. */
+  /**
+   * Whether the process runs and has bound its ports. Until then, a response on those ports may come from another
+   * program.
+   */
   isListening(): boolean {
     if (this.#state.type !== "running") return false;
     this.#ownsPorts ||= hasReadyLine(this.#log(Infinity));
     return this.#ownsPorts;
   }
 
-  /** The last warnings and errors since the process started. */
+  /** Returns the last warnings and errors since the process started. */
   errorLines(): readonly string[] {
     return exitReason(this.readLog());
   }
 
-  /** The end of the log since the process started. */
+  /** Returns the end of the log since the process started. */
   readLog(): string {
     return this.#log(TAIL_BYTES);
   }
@@ -87,7 +93,7 @@ export class Child {
       child.once("exit", (code, signal) => {
         // Without `setpriv`, as on macOS, a member outlives an agent that has crashed.
         if (isAgent) this.#send("SIGKILL");
-        // A process logs nothing about SIGKILL.
+        // A process cannot log anything about SIGKILL, so its last lines would not explain the exit.
         const lines = signal === "SIGKILL" ? [] : this.errorLines();
         end(signal === null ? `exit code ${code}` : `killed by ${signal}`, lines);
       });
@@ -104,11 +110,12 @@ export class Child {
     this.#state = { type: "running" };
   }
 
-  /** Resolves when the process has exited. */
+  /** Sends the signal, and resolves when the process has exited. */
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     if (this.#state.type === "ended") return;
     this.#process?.ref();
-    // An agent stops its member itself, and a node takes a second signal as the order to exit at once.
+    // Signal only the agent, which stops its member itself. Signalling the group would give a node a second signal,
+    // which makes it exit at once.
     if (this.#options.isAgent && signal === "SIGTERM") this.#process?.kill(signal);
     else this.#send(signal);
     // A stopped process handles no signal but SIGKILL.
@@ -121,7 +128,7 @@ export class Child {
     if (pid !== undefined) sendSignal(-pid, signal);
   }
 
-  /** @returns the end of the log since the last start, or "" if somebody has deleted it. */
+  /** Returns the end of the log since the last start, or "" if the file has been deleted. */
   #log(bytesMax: number): string {
     const { logFile } = this.#options;
     const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;

@@ -5,11 +5,13 @@ import { probeMember, probeRead } from "./probe.ts";
 import type { ProcessState } from "./process-state.ts";
 
 export interface ClusterAccess {
-  /** Creates the token unless the plan has one. Call it before the probes. @returns its URL, which holds no secret. */
+  /**
+   * Creates the token unless the plan has one, and returns its URL, which holds no secret. Call this before the probes.
+   */
   readonly openToken: (plan: Plan) => Promise<string>;
-  /** @returns undefined if the member does not answer. */
+  /** Returns the member's state, or undefined if it does not respond. */
   readonly probeMember: (url: string) => Promise<ProcessState | undefined>;
-  /** @returns undefined unless the member has a quorum and has caught up. */
+  /** Returns true if the member has a quorum and has caught up, and otherwise undefined. */
   readonly probeRead: (url: string) => Promise<true | undefined>;
 }
 

@@ -15,12 +15,15 @@ export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start", "destroy"] a
 
 export type ControlAction = (typeof CONTROL_ACTIONS)[number];
 
-/** The limit on socket paths on macOS, which has the lowest one. */
+/** The length limit for socket paths on macOS, which is the lowest of the supported systems. */
 const PATH_BYTES_MAX = 103;
-/** Longer than the cluster's own limit, whose error says more. */
+/** Longer than the cluster's own timeout, so that the user gets the cluster's more detailed error. */
 const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
 
-/** @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long. */
+/**
+ * Checks that the control socket can be opened at this path.
+ * @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long.
+ */
 export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError("folder", `the socket path ${path} is too long`, {
@@ -34,7 +37,7 @@ export async function refuseIfRunning(path: string): Promise<void> {
   }
 }
 
-/** @returns a function that closes the socket. */
+/** Serves control requests, and returns a function that closes the socket. */
 export async function serveControlSocket(
   path: string,
   perform: (action: ControlAction, name: string) => Promise<string>,
@@ -58,8 +61,8 @@ export async function serveControlSocket(
 }
 
 /**
- * Finds the cluster that a request without `--data-dir` means: the one in `usual`, or else the only temporary one that
- * was started from the working directory.
+ * Finds the cluster for a request without `--data-dir`. That is the cluster in `usual` if it is running, or else the
+ * only temporary cluster that was started from the working directory.
  * @throws UsageError if there are several.
  */
 export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> {
@@ -72,7 +75,10 @@ export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> 
   throw new UsageError("several clusters are running here", { advice: `set --data-dir to one of ${paths}` });
 }
 
-/** @returns a description of the result. @throws RefusedError refused_order; EnvironmentError not_running. */
+/**
+ * Sends an action to a running cluster, and returns a description of the result.
+ * @throws RefusedError refused_order; EnvironmentError not_running.
+ */
 export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
   let response: IncomingMessage;
   let body: string;

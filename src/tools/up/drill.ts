@@ -37,7 +37,10 @@ export interface BackupSource {
 const LIST_TIMEOUT_MS = 120_000;
 /** The limit for the download, and for the members' start, which reads the whole database. */
 const STEP_TIMEOUT_MS = 3_600_000;
-/** Nobody renews a lease in the copy, so its keys would vanish while somebody looks for them. */
+/**
+ * Leases get a very long TTL. Nothing renews them in the copy, so their keys would otherwise expire while the user
+ * inspects the data.
+ */
 const LEASE_TTL_SECONDS = 365 * 86_400;
 
 export class Drill extends CertificateAccess {
@@ -53,7 +56,7 @@ export class Drill extends CertificateAccess {
     this.#store = { location, keys: deriveBackupKeys(key) };
   }
 
-  /** Undefined before `restore`. The age is in seconds. */
+  /** The restored backup, or undefined before `restore`. The age is in seconds. */
   get backup(): { readonly time: string; readonly age: number; readonly revision: number } | undefined {
     if (this.#backup === undefined) return undefined;
     const { time, revision } = this.#backup;
@@ -168,7 +171,8 @@ export class Drill extends CertificateAccess {
           name,
           dataDir,
           walDir: dataPaths({ dataDir, walDir: "" }).wal,
-          // The history stays readable, because no client knows this cluster's revisions.
+          // Do not bump the revision: no client has seen this cluster's revisions, and this way the history stays
+          // readable.
           bumpTo: undefined,
           clearsAlarms: true,
           leaseTtlSeconds: LEASE_TTL_SECONDS,

@@ -8,7 +8,10 @@ const SEVERE_LEVELS: ReadonlySet<string> = new Set(["warn", "error", "panic", "f
 /** Matches the line that precedes a stack trace in Node or Go. */
 const CRASH = /^(?:\w*Error\b|panic:|fatal error:)/;
 
-/** @param log Plain text, or JSON lines from quorate or etcd. JSON lines below the warning level are ignored. */
+/**
+ * Returns the crash message, or else the last warnings and errors.
+ * @param log Plain text, or JSON lines from quorate or etcd. JSON lines below the warning level are ignored.
+ */
 export function exitReason(log: string): readonly string[] {
   const all = log.split("\n").filter((line) => line.trim() !== "");
   const help = all.findIndex((line) => line.startsWith("Usage:"));

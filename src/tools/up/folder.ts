@@ -42,7 +42,7 @@ export class ClusterFolder {
   /** Names a new temporary folder, but does not create it. */
   static temporary(): ClusterFolder {
     return new ClusterFolder(
-      // In hex, the path of an agent's socket would be too long under the TMPDIR of macOS.
+      // Use base64url, because in hex the path of an agent's socket would be too long under the TMPDIR of macOS.
       resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("base64url")),
       true,
       true,
@@ -56,7 +56,7 @@ export class ClusterFolder {
       .filter((name) => name.startsWith(prefix))
       .map((name) => new ClusterFolder(resolve(tmpdir(), name)))
       .filter(({ path }) => {
-        // Any user can put a link there.
+        // Accept only real directories of this user, because any user can put a link there.
         const found = lstatSync(path, { throwIfNoEntry: false });
         return found?.isDirectory() === true && found.uid === process.getuid?.();
       });
@@ -90,19 +90,22 @@ export class ClusterFolder {
     return join(this.path, CREDENTIALS, name);
   }
 
-  /** Only the owner can read the file. @throws EnvironmentError folder */
+  /** Writes a file that only its owner can read. @throws EnvironmentError folder */
   writeCredential(name: Credential, text: string): void {
     const file = this.locate(name);
     this.#attempt("write to", () => {
-      // Not `makeDirectory`, which would bring back a folder that a stop has just removed.
+      // Do not use `makeDirectory`, which would recreate the cluster's folder if a stop has just removed it.
       if (!existsSync(dirname(file))) mkdirSync(dirname(file), { mode: 0o700 });
-      // An existing file would keep its mode.
+      // Remove an existing file first, because it would keep its old mode.
       rmSync(file, { force: true });
       writeFileSync(file, text, { mode: 0o600, flag: "wx", flush: !this.isRemoved });
     });
   }
 
-  /** Retries, because a killed process can still finish its last system call. @throws EnvironmentError folder */
+  /**
+   * Deletes a process's data. It retries, because a killed process can still finish its last system call.
+   * @throws EnvironmentError folder
+   */
   removeData(name: string): void {
     this.#attempt(`delete ${name} from`, () =>
       rmSync(this.dataOf(name), { recursive: true, force: true, maxRetries: 3 }),
@@ -110,8 +113,9 @@ export class ClusterFolder {
   }
 
   /**
-   * Creates the folder if necessary. A temporary one must be new, because every user can read its name in the reaper's
-   * command line, and could get there first. @throws EnvironmentError folder
+   * Creates the folder if necessary. A temporary folder must not exist yet, because any user can read its name in the
+   * reaper's command line and could create it first.
+   * @throws EnvironmentError folder
    */
   make(): void {
     this.#attempt("create", () => {
@@ -121,7 +125,10 @@ export class ClusterFolder {
     });
   }
 
-  /** @returns undefined for a new cluster. @throws EnvironmentError folder if it contains unrelated files. */
+  /**
+   * Reads the plan, or returns undefined for a new cluster.
+   * @throws EnvironmentError folder if the folder contains unrelated files.
+   */
   read(): Plan | undefined {
     if (!existsSync(this.path)) return undefined;
     const names = this.#attempt("read", () => readdirSync(this.path));
@@ -139,7 +146,7 @@ export class ClusterFolder {
     );
   }
 
-  /** @throws EnvironmentError folder */
+  /** Writes the plan atomically. @throws EnvironmentError folder */
   write(plan: Plan): void {
     const file = join(this.path, NEW_PLAN);
     this.#attempt("write to", () => {

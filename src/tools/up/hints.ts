@@ -5,7 +5,11 @@ import { clientAddress, extrasOf, foundersOf, HEALING_SIZE_MIN, type Plan, usesO
 /** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
 
-/** @param quorate The command that runs quorate. @param data ` --data-dir DIR`, or empty for the default. */
+/**
+ * Returns the hints for a cluster with an open token.
+ * @param quorate The command that runs quorate.
+ * @param data ` --data-dir DIR`, or empty for the default.
+ */
 export function hintsFor(plan: Plan, quorate: string, data: string): readonly string[] {
   const { size, etcd, domain, dnsPort } = plan;
   const addresses = foundersOf(plan).slice(0, ENDPOINTS).map(clientAddress);
@@ -25,7 +29,7 @@ export function hintsFor(plan: Plan, quorate: string, data: string): readonly st
   ];
 }
 
-/** The same for a restored cluster. @param script The file that sets a shell's variables. */
+/** Returns the hints for a restored cluster. @param script The file that sets a shell's variables. */
 export function listRestoredHints(quorate: string, script: string): readonly string[] {
   return [
     "Try in another terminal:",
@@ -34,7 +38,7 @@ export function listRestoredHints(quorate: string, script: string): readonly str
   ];
 }
 
-/** The same for a signed cluster. @param script The file that sets a shell's variables. */
+/** Returns the hints for a signed cluster. @param script The file that sets a shell's variables. */
 export function listSignedHints(
   plan: Plan,
   quorate: string,

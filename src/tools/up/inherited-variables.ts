@@ -39,18 +39,24 @@ const OTHER_CLUSTER = [
 /** The changes to the environment of a user's command. An undefined value removes the variable. */
 export const HIDDEN_VARIABLES: Environment = {
   ...Object.fromEntries(OTHER_CLUSTER.map((name) => [name, undefined])),
-  // If it were unset, commands would read the join URL from the package's member.env.
+  // Set it to empty. If it were unset, commands would read the join URL from the package's member.env.
   QUORATE_JOIN_URL: "",
 };
 
-/** For the command of a restore drill, whose environment is certain to be production's. It keeps only harmless settings. */
+/**
+ * Returns the changes to the environment of a restore drill's command. A drill is started with production's settings,
+ * so all but the harmless ones are removed.
+ */
 export function hideSettings(environment: Environment): Environment {
   const setting = /^(?:AWS_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_(?!NODE$))/;
   const names = Object.keys(environment).filter((name) => setting.test(name));
   return Object.fromEntries(names.map((name) => [name, undefined]));
 }
 
-/** For the cluster's own processes, which inherit no settings at all, and nothing that is meant for this process alone. */
+/**
+ * Returns the environment for the cluster's own processes. They inherit no settings at all, and no variables that are
+ * meant for this process alone.
+ */
 export function dropSettings(environment: Environment): Environment {
   const foreign = /^(?:AWS_|ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !foreign.test(name)));

@@ -38,7 +38,9 @@ export interface LocalClusterOptions extends PlanOptions {
   readonly given: ReadonlySet<string>;
   /** Additional flags for every member. */
   readonly flags: readonly string[];
-  /** A signed cluster needs it. The caller brings it, so that `startCluster` loads no code for certificates. */
+  /**
+   * Required for a signed cluster. The caller supplies it, so that `startCluster` does not load the certificate code.
+   */
   readonly access?: ClusterAccess | undefined;
   /** The limit for each wait. The default is `TIMEOUT_MS` of the supervisor. */
   readonly timeoutMs?: number | undefined;
@@ -64,7 +66,7 @@ export class LocalCluster {
     this.#options = options;
     this.#access = options.access ?? OPEN_ACCESS;
     this.#plan = plan;
-    // To an agent, `quorate` means its own installation and its own Node.
+    // An agent resolves the plain name `quorate` to its own installation and its own Node.
     const quorate = plan.bootstrap === "signed" ? "quorate" : LAUNCHER;
     this.#program =
       plan.etcd === ""
@@ -79,7 +81,7 @@ export class LocalCluster {
     const ports = new PortClaims();
     let cluster: LocalCluster | undefined;
     try {
-      // A folder that the plan rejects is never removed.
+      // Check the plan before the supervisor exists, so that a rejected folder is never removed.
       cluster = new LocalCluster(options, await openPlan(folder, ports, options, given), ports);
       folder.make();
       folder.write(cluster.plan);
@@ -150,7 +152,7 @@ export class LocalCluster {
         const why = plan.bootstrap === "dns" ? "is not in the SRV records" : "found the cluster full";
         if (isNew) note?.(`${member.name} ${why} and became a proxy`);
       } catch (error) {
-        // etcd 3.6 has no proxy mode. That must not fail a cluster for which nobody asked for a proxy.
+        // etcd 3.6 has no proxy mode, so its extra members exit. That is only an error if the user asked for them.
         if (given.has("extra") || !hasCode(error, "cannot_form")) throw error;
       }
     });
@@ -162,7 +164,10 @@ export class LocalCluster {
     return Promise.all([...this.supervisor.children.values()].map((child) => this.#statusOf(child)));
   }
 
-  /** Waits for an election if necessary. @throws RefusedError no_leader; EnvironmentError timeout. */
+  /**
+   * Returns the leader's name, and waits for an election if necessary.
+   * @throws RefusedError no_leader; EnvironmentError timeout.
+   */
   leader(): Promise<string> {
     return this.supervisor.until("no leader was elected", this.#founders("running"), async () => {
       const running = this.#founders("running");
@@ -177,7 +182,10 @@ export class LocalCluster {
     });
   }
 
-  /** @returns the process's name. @throws RefusedError; EnvironmentError cannot_form, timeout. */
+  /**
+   * Kills, pauses, resumes or starts a process, and returns its name.
+   * @throws RefusedError; EnvironmentError cannot_form, timeout.
+   */
   async perform(action: ProcessAction, given: string): Promise<string> {
     const { supervisor } = this;
     const name = given === "leader" ? await this.leader() : given;
@@ -198,7 +206,10 @@ export class LocalCluster {
     return name;
   }
 
-  /** The members find each other in their data, which the caller has written. */
+  /**
+   * Starts the members of a restored cluster. They need no discovery, because the caller has written the member list
+   * into their data.
+   */
   async #startRestored(): Promise<void> {
     for (const member of this.#plan.members) this.#startMember(member);
     await this.#untilFoundersServe(() => {
@@ -208,7 +219,10 @@ export class LocalCluster {
     });
   }
 
-  /** The token's page, its DNS records and new machines know the cluster only from its first report. */
+  /**
+   * Waits for the cluster's first report. Until then, the token's page, its DNS records and new machines do not know
+   * the cluster.
+   */
   async #untilReported(): Promise<void> {
     await this.supervisor.until(
       "the cluster did not report to the service",
@@ -220,7 +234,10 @@ export class LocalCluster {
     );
   }
 
-  /** Without a quorum no member can serve, so the call that restores the quorum waits for all of them. */
+  /**
+   * Waits until a started or resumed process serves. Without a quorum no member can serve, so this then waits only for
+   * the port to open, and the call that restores the quorum waits for all members.
+   */
   async #untilBack(child: Child): Promise<void> {
     const { supervisor } = this;
     const { address, probe } = this.#targetOf(child);
@@ -238,7 +255,10 @@ export class LocalCluster {
     });
   }
 
-  /** @param isOver Runs before each poll. It ends a pointless wait by returning true, or by throwing. */
+  /**
+   * Waits until a quorum of founders is running and all of them serve.
+   * @param isOver Runs before each poll. It ends the wait early by returning true, or by throwing.
+   */
   async #untilFoundersServe(isOver: () => boolean | Promise<boolean>): Promise<void> {
     const serving = new Set<Child>();
     const failure = `the members did not start serving at ${this.describe().endpoints.join(",")}`;
@@ -310,7 +330,7 @@ export class LocalCluster {
   }
 }
 
-/** @returns a function that notes the members that the service has recorded since its last call. */
+/** Returns a function that reports the members that the service has recorded since the previous call. */
 function registrationNotes(plan: Plan, note: (line: string) => void): () => Promise<void> {
   const verb = plan.bootstrap === "dns" ? "has an SRV record" : "registered";
   let noted = 0;

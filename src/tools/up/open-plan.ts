@@ -9,7 +9,7 @@ import { PORT_STEP, type PortClaims } from "./ports.ts";
 export interface PlanOptions {
   /** The number of founding members. */
   readonly size: number;
-  /** The number of further members, which become proxies. */
+  /** The number of extra members, which become proxies. */
   readonly extra: number;
   readonly dns: boolean;
   /** Whether the members run under `quorate join`. Absent if the caller cannot run such a cluster. */
@@ -24,10 +24,11 @@ export interface PlanOptions {
 
 const SERVICE_PORT = 8087;
 const DNS_PORT = 8053;
-/** From 2379 to 2384, as on a real machine. */
+/** The distance from the client port to the agent's port: 2379 to 2384, as on a real machine. */
 const AGENT_PORT_OFFSET = 5;
 
 /**
+ * Returns the folder's plan, or a new one, with its ports claimed.
  * @param given The names of the explicitly set options, which an existing cluster must match.
  * @throws RefusedError other_cluster; EnvironmentError folder, port_taken.
  */

@@ -17,7 +17,7 @@ export interface ServicePorts {
 }
 
 export interface Plan extends ServicePorts {
-  /** The first `size` members found the cluster. The others become proxies. */
+  /** The number of founders, which come first in `members`. The other members become proxies. */
   readonly size: number;
   readonly members: readonly PlannedMember[];
   /** A restored cluster gets its members' data from a backup, and runs no service. */
@@ -36,7 +36,7 @@ export const SERVICE = "discovery";
 export const NETWORK = "network";
 /** The limit for `size`, and for the extra members. */
 export const MEMBERS_MAX = 9;
-/** A smaller cluster loses its quorum with one machine. */
+/** The smallest cluster that can heal. A smaller one loses its quorum when it loses one machine. */
 export const HEALING_SIZE_MIN = 3;
 
 /** Returns `infra1`, `infra2`, and so on. */
@@ -51,10 +51,10 @@ export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127
 export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
 export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
-/** Whether a real etcd looks up the SRV records. It has no `--name-server`. */
+/** Whether a real etcd looks up the SRV records. It needs its own resolver then, because it has no `--name-server`. */
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
-/** DNS bootstrap needs the members to be declared in advance. */
+/** Returns the options for creating the token. For DNS bootstrap, the members must be declared in advance. */
 export function newTokenOf(plan: Plan): { readonly size: number; readonly members: string[] } {
   const declared = plan.bootstrap === "dns" ? foundersOf(plan) : [];
   return { size: plan.size, members: declared.map((member) => `${member.name}=${peerUrl(plan, member)}`) };
@@ -77,9 +77,10 @@ export function listAgentArguments({ agentPort }: PlannedMember, joinUrlFile: st
     "join",
     `--secret-file=${joinUrlFile}`,
     `--agent-port=${agentPort}`,
-    // Nobody wants to watch the default of five minutes.
+    // The default of five minutes is too long to wait for in a local cluster.
     "--replace-after=2s",
-    // After so short a time, a newcomer may also remove a member that was only killed, which must be able to return.
+    // With such a short delay, a new machine may also remove a member that was only killed. That member must be able to
+    // rejoin.
     "--rejoin",
     "--",
   ];
@@ -117,7 +118,10 @@ function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
   return extrasOf(plan).includes(member) ? [...srv, "--proxy=on"] : srv;
 }
 
-/** etcd 3.4 reads only the SRV records for https. */
+/**
+ * Returns a member's peer URL. A real etcd with DNS bootstrap gets https, because etcd 3.4 reads only the SRV records
+ * for https.
+ */
 export function peerUrl(plan: Plan, member: PlannedMember): string {
   const hasTls = plan.bootstrap === "signed" || member.hasTls || usesOwnResolver(plan);
   return `${hasTls ? "https" : "http"}://127.0.0.1:${member.peerPort}`;

@@ -1,9 +1,10 @@
 /**
  * Claims ports on 127.0.0.1, so that clusters that start at the same time never choose the same ones.
  *
- * A member must bind its ports itself, and releases them whenever it is killed. So ports come in pairs, and the claim
- * on a pair is a UDP socket on its second port. Members use TCP only, and DNS uses the first port only. The kernel ends
- * the claim with this process.
+ * A member binds its TCP ports itself and releases them whenever it is killed, so they cannot serve as the claim.
+ * Instead, ports come in pairs, and a pair is claimed by binding a UDP socket to its second port. Nothing else needs
+ * that socket, because members use only TCP and DNS uses only the first port. The kernel releases the claim when this
+ * process ends.
  */
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
@@ -16,7 +17,10 @@ export type PortUse = "member" | "http" | "dns";
 /** The distance between preferred ports: 2379 and 2380, then 2389 and 2390, and so on. */
 export const PORT_STEP = 10;
 const PREFERRED_PAIRS = 100;
-/** Below the ports that the kernel gives to outgoing connections, which ignore claims. */
+/**
+ * The range lies below the ephemeral ports, because the kernel ignores our claims when it gives those to outgoing
+ * connections.
+ */
 const FIRST_FREE_PORT = 20_000;
 const FREE_PAIRS = 1500;
 const LAST_PORT = 65_535;
@@ -26,8 +30,9 @@ export class PortClaims {
   readonly #claims: Socket[] = [];
 
   /**
+   * Claims a free pair of ports, and returns its first port.
    * @param preferred The first port to try, or 0 for any.
-   * @returns the first port of a pair. @throws EnvironmentError port_taken
+   * @throws EnvironmentError port_taken
    */
   async find(use: PortUse, preferred = 0): Promise<number> {
     // A random start makes it unlikely that a client of a stopped cluster reaches the next one.
@@ -69,7 +74,7 @@ export class PortClaims {
     for (const claim of this.#claims.splice(0)) claim.close();
   }
 
-  /** @returns the port that is in use, or undefined if the pair is now ours. */
+  /** Tries to claim a pair. Returns the port that is in use, or undefined on success. */
   async #claim(use: PortUse, port: number): Promise<number | undefined> {
     if (port >= LAST_PORT) return Math.max(port, LAST_PORT + 1);
     const claim = await bindUdp(port + 1);
@@ -81,7 +86,7 @@ export class PortClaims {
   }
 }
 
-/** Finds the ports of programs that make no claims. */
+/** Returns a port of the pair that is in use by another program, which knows nothing of our claims. */
 async function takenOf(use: PortUse, port: number): Promise<number | undefined> {
   if (!(await isTcpFree(port))) return port;
   if (use === "member" && !(await isTcpFree(port + 1))) return port + 1;

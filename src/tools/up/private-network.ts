@@ -1,7 +1,8 @@
 /**
- * Lets a real etcd look up the cluster's SRV records itself. Its resolver asks only port 53 of the servers in
+ * Lets a real etcd look up the cluster's SRV records itself. Its resolver queries only port 53 of the servers in
  * /etc/resolv.conf, and an ordinary user can change neither. So the members run in a network namespace with their own
- * resolv.conf. Two relays carry their queries out to the service, and connections to their ports in.
+ * resolv.conf. Two relays forward DNS queries out of the namespace to the service, and connections into it to the
+ * members' ports.
  */
 import { writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -19,9 +20,10 @@ const RESOLV_CONF = "nameserver 127.0.0.1\noptions use-vc\n";
 const ENVIRONMENT = { PATH: `${process.env["PATH"] ?? ""}:${SYSTEM_PATH}:/usr/sbin:/sbin` };
 
 /**
- * The reaper ends the relays, and with them the namespace.
+ * Creates the namespace and starts the relays. The reaper ends the relays, and with them the namespace.
  * @param folder Receives the sockets and the resolver's settings.
- * @returns the start of a command line that runs a program inside. @throws EnvironmentError cannot_form
+ * @returns the start of a command line that runs a program inside the namespace.
+ * @throws EnvironmentError cannot_form
  */
 export async function openPrivateNetwork(
   plan: Plan,
@@ -60,7 +62,7 @@ export async function openPrivateNetwork(
   return ["nsenter", `--target=${pid}`, "--net", ...user, ...withResolver];
 }
 
-/** @returns the process ID, when the relay listens. */
+/** Starts a relay, and resolves to its process ID once it listens. */
 function startRelay(
   command: readonly string[],
   reaper: Reaper,

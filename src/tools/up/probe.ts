@@ -18,7 +18,7 @@ interface Status {
   readonly raftAppliedIndex?: string;
 }
 
-/** @returns undefined if the member does not answer. */
+/** Returns a member's Raft status, or undefined if it does not respond. */
 export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
   const answer = await answerOf(url, { method: "POST", path, body: "{}" });
@@ -39,25 +39,28 @@ export async function probeMember(url: string): Promise<ProcessState | undefined
   };
 }
 
-/** A linearizable read succeeds only on a member that has a quorum and has caught up. Authentication may reject it. */
+/**
+ * Tries a linearizable read, which succeeds only on a member that has a quorum and has caught up. A rejection by
+ * authentication also counts as success.
+ */
 export async function probeRead(url: string): Promise<true | undefined> {
   const read = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
   return (await answerOf(url, read, [200, 400, 401, 403])) && true;
 }
 
-/** Reads `?status` from our own service, so the response is not checked. */
+/** Reads a token's `?status`. The response comes from our own service, so it is not validated. */
 export async function probeToken(discoveryUrl: string): Promise<TokenStatus | undefined> {
   const { origin, pathname } = new URL(discoveryUrl);
   const answer = await answerOf(origin, { method: "GET", path: `${pathname}?status` });
   return answer && (JSON.parse(answer.body) as TokenStatus);
 }
 
-/** A proxy forwards the request, so this tests whether it reaches a member. */
+/** Tests whether a proxy reaches a member, by sending a request that the proxy forwards. */
 export async function probeProxy(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
 }
 
-/** @returns undefined if the service does not answer. */
+/** Tests whether the discovery service is healthy. */
 export async function probeService(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
 }
@@ -81,7 +84,7 @@ async function answerOf(
   statuses = [200],
 ): Promise<HttpResponse | undefined> {
   try {
-    // The signal also works under a test's fake timers.
+    // Unlike `timeoutMs`, this signal also works under a test's fake timers.
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS, signal });
     return statuses.includes(answer.status) ? answer : undefined;

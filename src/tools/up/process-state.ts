@@ -34,7 +34,7 @@ export interface Leader {
   readonly term: number;
 }
 
-/** If several members briefly claim leadership, the one with the highest term wins. */
+/** Finds the leader. If several members briefly claim leadership, the one with the highest term wins. */
 export function leaderAmong(statuses: readonly ProcessStatus[]): Leader | undefined {
   return statuses
     .flatMap(({ name, state }) =>

@@ -25,7 +25,10 @@ folder=$1
 shift
 [ $# = 0 ] || { rm -rf -- "$@" || { sleep 1; rm -rf -- "$@"; }; rmdir -- "$folder"; }`;
 
-/** A child reports itself and holds the pipe open until then, so this process may die at any moment of the spawn. */
+/**
+ * Wraps a child's command. The child registers itself with the reaper and holds the pipe open until it has done so. It
+ * is therefore cleaned up even if this process dies in the middle of the spawn.
+ */
 const REPORT_AND_RUN = 'echo started $$ >&3 && exec "$@" 3>&-';
 
 /** Added to the caller's PATH, which may lack the programs that our shell scripts need. */
@@ -38,7 +41,7 @@ export class Reaper {
   /** Flags may hold relative paths, and the caller may change its directory before a restart. */
   readonly #cwd = process.cwd();
 
-  /** @param removed The paths to remove, if any. `folder` follows them if it is then empty. */
+  /** @param removed The paths to remove, if any. Afterwards, `folder` is removed too if it is empty. */
   constructor(folder: string, removed: readonly string[]) {
     // The shell is detached, so that signals to our process group or terminal do not reach it.
     this.#shell = spawn("/bin/sh", ["-c", REAP, "quorate-reaper", folder, ...removed], {
@@ -61,7 +64,7 @@ export class Reaper {
     const args = ["-c", REPORT_AND_RUN, "sh", ...command];
     const cwd = existsSync(this.#cwd) ? this.#cwd : undefined;
     const child = spawn("/bin/sh", args, { stdio: [...stdio, this.#pipe], detached: true, env, cwd });
-    // Another process may get the same ID later.
+    // Unregister the child when it exits, because another process may get the same ID later.
     return child.once("exit", () => this.#pipe.write(`exited ${child.pid}\n`));
   }
 
@@ -73,7 +76,10 @@ export class Reaper {
   }
 }
 
-/** @param target A process ID, or the negative ID of a process group. @returns false if it no longer exists. */
+/**
+ * Sends a signal, and returns false if the target no longer exists.
+ * @param target A process ID, or the negative ID of a process group.
+ */
 export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(target, signal);

@@ -8,7 +8,7 @@ import { rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
 
 const [folder = ".", ...routes] = process.argv.slice(2);
-// The path of a socket is limited to about 100 bytes.
+// Use relative paths, because the path of a socket is limited to about 100 bytes.
 process.chdir(folder);
 
 const addressOf = (end: string) =>

@@ -8,18 +8,22 @@ import { isatty } from "node:tty";
 import type { Environment } from "#lib/flags/parse.ts";
 import { type Reaper, sendSignal } from "./reaper.ts";
 
-/** A signal ends the shell at once. Its programs get this long to finish before the cluster stops. */
+/**
+ * A signal ends the shell at once, but its programs may need longer. They get this long to finish before the cluster
+ * stops.
+ */
 const FINISH_MS = 5000;
 const POLL_MS = 20;
 
 /** The exit code that a shell reports for a signal. */
 export const exitCodeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
 
-/** Forwards SIGINT and SIGTERM to the command. @returns its exit code. */
+/** Runs the command, forwards SIGINT and SIGTERM to it, and returns its exit code. */
 export async function runCommand(command: string, variables: Environment, reaper: Reaper): Promise<number> {
   const env = { ...process.env, ...variables };
-  // A command keeps its terminal only in our process group, where the terminal also sends it Ctrl-C. Without a terminal
-  // it gets its own group, because a shell does not pass signals on to its programs.
+  // With a terminal, the command stays in our process group, because only there can it use the terminal, which also
+  // sends it Ctrl-C. Without a terminal it gets its own group, which we can signal as a whole, because a shell does not
+  // pass signals on to its programs.
   const hasTerminal = isatty(0);
   const child = hasTerminal
     ? spawn("/bin/sh", ["-c", command], { stdio: "inherit", env })
@@ -41,7 +45,7 @@ export async function runCommand(command: string, variables: Environment, reaper
   return signal === null ? code : exitCodeOf(signal);
 }
 
-/** A process and, on Linux, its descendants. */
+/** Lists a process and, on Linux, its descendants. */
 function treeOf(pid: number): readonly number[] {
   try {
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];

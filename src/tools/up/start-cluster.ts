@@ -15,7 +15,9 @@ export interface ClusterOptions {
   readonly dns?: boolean | undefined;
   /** A real etcd, 3.4 to 3.6, to run instead of `quorate node`: a path, or a name on the PATH. */
   readonly etcd?: string | undefined;
-  /** Further etcd flags for every member, such as `["--quota-backend-bytes=1048576"]`. `ETCD_` variables are ignored. */
+  /**
+   * Additional etcd flags for every member, such as `["--quota-backend-bytes=1048576"]`. `ETCD_` variables are ignored.
+   */
   readonly flags?: readonly string[] | undefined;
   /**
    * A directory for data and logs, which is kept. It must be absent, empty or from an earlier cluster, which then resumes
@@ -57,7 +59,7 @@ export interface Cluster extends Stoppable {
   leader(): Promise<string>;
   /** Kills a member with SIGKILL, and resolves when it has exited. Its data and ports are kept for `start`. */
   kill(name: string): Promise<string>;
-  /** Freezes a member with SIGSTOP, like a hung machine. Its connections stay open, but get no answers. */
+  /** Freezes a member with SIGSTOP, like a hung machine. Its connections stay open, but it does not respond. */
   pause(name: string): Promise<string>;
   /** Lets a paused member continue, and resolves like `start`. */
   resume(name: string): Promise<string>;

@@ -14,7 +14,7 @@ export interface ServiceOptions {
   readonly port?: number | undefined;
   /** The DNS port on 127.0.0.1, for UDP and TCP. The default, 0, takes a free one. */
   readonly dnsPort?: number | undefined;
-  /** Further flags of `quorate serve`, such as `["--token-ttl=1h"]`. `QUORATE_` variables are ignored. */
+  /** Additional flags for `quorate serve`, such as `["--token-ttl=1h"]`. `QUORATE_` variables are ignored. */
   readonly flags?: readonly string[] | undefined;
   /** How long the start may take, in milliseconds. The default is 120,000. */
   readonly timeoutMs?: number | undefined;
@@ -40,7 +40,7 @@ const RULES = { dataDir: PATH, port: PORT, dnsPort: PORT, flags: FLAGS, timeoutM
 export async function startService(options: ServiceOptions = {}): Promise<Service> {
   checkOptions("startService", options, RULES);
   const { dataDir, port, dnsPort, flags, timeoutMs } = options;
-  // The folder always holds the log.
+  // A temporary folder is needed even with `dataDir`, because it holds the log.
   const folder = ClusterFolder.temporary();
   const claims = new PortClaims();
   const supervisor = new Supervisor(folder, claims, timeoutMs);
@@ -51,7 +51,7 @@ export async function startService(options: ServiceOptions = {}): Promise<Servic
       dnsPort: dnsPort || (await claims.find("dns")),
     };
     await supervisor.startService(ports, resolve(dataDir ?? folder.dataOf(SERVICE)), flags);
-    // Requests in flight get their answers.
+    // Stop gracefully, so that requests in flight get their responses.
     return {
       url: serviceUrl(ports),
       dnsServer: dnsAddress(ports),

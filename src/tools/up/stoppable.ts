@@ -5,7 +5,7 @@
  * they are killed and their temporary data is removed a moment later.
  */
 export interface Stoppable {
-  /** Resolves when the processes have exited and their temporary data is removed. Further calls do nothing more. */
+  /** Resolves when the processes have exited and their temporary data is removed. It is safe to call more than once. */
   stop(): Promise<void>;
   /** Calls `stop()` at the end of an `await using` scope. */
   [Symbol.asyncDispose](): Promise<void>;

@@ -17,7 +17,7 @@ export const LAUNCHER = join(PACKAGE_FOLDER, "bin/quorate");
 export const TIMEOUT_MS = 120_000;
 /** A process that still runs this long after SIGTERM gets SIGKILL. */
 const STOP_GRACE_MS = 10_000;
-/** A poll of a starting process only reads its log. */
+/** The interval can be short, because polling a starting process only reads its log. */
 const POLL_MS = 10;
 
 export class Supervisor {
@@ -57,7 +57,11 @@ export class Supervisor {
     await this.untilServing(child, () => probeService(serviceUrl(ports)));
   }
 
-  /** @param probe Returns undefined until the process serves. @throws the errors of `until`, and of `exitError`. */
+  /**
+   * Waits until a process serves.
+   * @param probe Returns undefined until the process serves.
+   * @throws The errors of `waitFor` and of `exitError`.
+   */
   async untilServing(child: Child, probe: () => Promise<unknown>): Promise<void> {
     await this.until(`${child.name} did not start serving`, [child], async () => {
       if (child.state.type === "ended") throw this.exitError(child);
@@ -67,7 +71,8 @@ export class Supervisor {
 
   /**
    * Polls until `check` returns a value.
-   * @param failure What a timeout means. @param suspects The processes whose logs may explain a timeout.
+   * @param failure The start of the timeout's error message, such as `no leader was elected`.
+   * @param suspects The processes whose logs may explain a timeout.
    * @throws EnvironmentError timeout; RefusedError not_running if `stop` is called.
    */
   async until<T>(
@@ -90,7 +95,7 @@ export class Supervisor {
     throw new EnvironmentError("timeout", message);
   }
 
-  /** Explains why a process has exited, in its own words. */
+  /** Builds the error for a process that has exited, quoting its log. */
   exitError({ name, state }: Child): EnvironmentError {
     const { reason = "", errorLines = [] } = state.type === "ended" ? state : {};
     const words = errorLines.length === 0 ? "" : `: ${errorLines.join("; ")}`;
@@ -101,7 +106,10 @@ export class Supervisor {
     if (this.#stopped !== undefined) throw new RefusedError("not_running", "the cluster has been stopped");
   }
 
-  /** Every call returns the same promise. By default, processes whose data is about to be removed get SIGKILL. */
+  /**
+   * Stops all processes and releases their resources. Every call returns the same promise. By default, processes whose
+   * data is about to be removed get SIGKILL.
+   */
   stop(isGraceful = !this.#folder.isRemoved): Promise<void> {
     this.#stopped ??= this.#stop(isGraceful);
     return this.#stopped;

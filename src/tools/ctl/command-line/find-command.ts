@@ -5,7 +5,7 @@ import type { CommandEntry, CommandGroup, Commands } from "../command.ts";
 
 export interface CommandMatch {
   readonly words: readonly string[];
-  /** A group if the line ends before it names a command. */
+  /** The command, or a group if the line ends before it names a command. */
   readonly entry: CommandEntry | CommandGroup;
   /** The line without the command's words. */
   readonly rest: readonly string[];
@@ -13,7 +13,10 @@ export interface CommandMatch {
   readonly unknown?: string;
 }
 
-/** @param flags The global flags, needed to know which of them take a value. */
+/**
+ * Walks down the tree of commands for as long as the arguments match.
+ * @param flags The global flags, needed to know which of them take a value.
+ */
 export function findCommand(root: CommandGroup, flags: FlagTable, argv: readonly string[]): CommandMatch {
   let entry: CommandEntry | CommandGroup = root;
   const words: string[] = [];
@@ -40,7 +43,7 @@ function nameOf(commands: Commands, typed: string): string | undefined {
   return others.length === 0 ? only : undefined;
 }
 
-/** @returns the index of the first positional argument, or -1. */
+/** Returns the index of the first positional argument, or -1. */
 function firstArgument(argv: readonly string[], flags: FlagTable, commands: Commands): number {
   for (let at = 0; at < argv.length; at += 1) {
     const argument = argv[at] ?? "";

@@ -52,7 +52,10 @@ export const backup = command({
   },
 });
 
-/** Writes the log last, because a directory without a log does not count as a member's. */
+/**
+ * Copies a member's data under new member and cluster IDs. The log is written last, because a directory without a log
+ * does not count as a member's.
+ */
 export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> {
   const id = randomId();
   const clusterId = randomId();

@@ -23,7 +23,7 @@ export const del = command({
   },
 });
 
-/** @throws Failure */
+/** Builds the request from the arguments and flags. @throws CtlError */
 export function delRequest(args: readonly string[], flags: FlagValues<typeof DEL_FLAGS>): DeleteRangeRequest {
   if (args.length === 0 || args.length > 2)
     refuse("del command needs one argument as key and an optional argument as range_end");

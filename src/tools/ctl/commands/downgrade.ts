@@ -31,7 +31,7 @@ async function downgrade(
   await session.callAndPrint(Maintenance.Downgrade, { action: DowngradeAction[action], version }, { simple });
 }
 
-/** @throws Failure */
+/** Returns the target version, which must be the only argument. @throws CtlError */
 function targetOf([target, ...more]: readonly string[]): string {
   const hint = "give one version, such as 3.6";
   if (target === undefined) refuse("TARGET_VERSION not provided", hint);

@@ -64,7 +64,10 @@ export const get = command({
   },
 });
 
-/** Merges the messages, so that a failed stream prints no partial result. @throws RpcError */
+/**
+ * Reads a range as a stream and merges its messages, so that a failed stream prints no partial result.
+ * @throws RpcError
+ */
 async function streamRange(session: Session, request: RangeRequest): Promise<RangeResponse> {
   const stream = await (await session.client()).stream(KV.RangeStream, session);
   stream.write(request);
@@ -74,7 +77,7 @@ async function streamRange(session: Session, request: RangeRequest): Promise<Ran
   return { ...RANGE_RESPONSE, ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
 }
 
-/** @throws Failure */
+/** Builds the request from the arguments and flags. @throws CtlError */
 export function getRequest(args: readonly string[], flags: FlagValues<typeof GET_FLAGS>): RangeRequest {
   if (args.length === 0)
     refuse(
@@ -101,7 +104,7 @@ export function getRequest(args: readonly string[], flags: FlagValues<typeof GET
   });
 }
 
-/** @throws Failure */
+/** Looks up the value of `--order` or `--sort-by`, ignoring case. @throws CtlError */
 function oneOf(table: Readonly<Record<string, number>>, given: string, what: string): number {
   const found = Object.hasOwn(table, given.toUpperCase()) ? table[given.toUpperCase()] : undefined;
   if (found !== undefined) return found;

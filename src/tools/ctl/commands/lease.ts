@@ -98,7 +98,10 @@ export const leaseList = command({
     session.callAndPrint(Lease.LeaseLeases, {}, LEASES).catch(failWith(ExitCode.badConnection)),
 });
 
-/** Each renewal is a call of its own, which the client retries at another member or with a new auth token. */
+/**
+ * Renew with unary calls instead of a stream, so that the client can retry each renewal at another member or with a new
+ * auth token.
+ */
 const RENEW = { ...Lease.LeaseKeepAlive, type: "unary" } as const;
 const RETRY_MS = 500;
 

@@ -98,13 +98,13 @@ export const memberPromote = command({
   },
 });
 
-/** @throws Failure */
+/** Parses the only argument as a member ID. @throws CtlError */
 function onlyId(args: readonly string[]): bigint {
   const id = singleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
   return parseMemberId(id);
 }
 
-/** @throws Failure */
+/** Validates and splits the value of `--peer-urls`. @throws CtlError */
 function urlsOf(given: string): readonly string[] {
   if (given === "") refuse("member peer urls not provided", "--peer-urls=http://HOST:2380");
   try {
@@ -116,8 +116,9 @@ function urlsOf(given: string): readonly string[] {
 }
 
 /**
- * etcd's member API does not take a name, so etcd cannot reject a duplicate. The new member would fail to start.
- * @throws Failure
+ * Checks that no member has this name. etcd's member API does not take a name, so etcd cannot reject a duplicate, and
+ * the new member would fail to start.
+ * @throws CtlError
  */
 function refuseTakenName(name: string, members: readonly Member[]): void {
   const holder = members.find((member) => member.name === name && name !== "");

@@ -22,7 +22,7 @@ export const moveLeader = command({
     let failure: RpcError | undefined;
     for (const endpoint of client.endpoints) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
-      // A join URL lists every member, and one that is down must not hide the leader.
+      // A join URL expands to every member, so skip members that are down and keep looking for the leader.
       const status = await client.call(Maintenance.Status, {}, options).catch((error: unknown) => {
         if (!(error instanceof RpcError)) throw error;
         failure ??= error;

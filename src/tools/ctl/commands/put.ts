@@ -26,7 +26,7 @@ export const put = command({
   async run(session, args, flags) {
     const request = await putRequest(args, flags, () => buffer(process.stdin));
     await session.callAndPrint(KV.Put, request, PUT);
-    // etcdctl ignores extra arguments silently.
+    // etcdctl ignores extra arguments silently. We ignore them too, but say so.
     const [, value, ...more] = args;
     if (more.length > 0)
       process.stderr.write(
@@ -36,7 +36,11 @@ export const put = command({
   },
 });
 
-/** @param input Supplies the value if the arguments do not. A transaction has no such input. @throws Failure */
+/**
+ * Builds the request from the arguments and flags.
+ * @param input Supplies the value if the arguments do not. A put within a transaction has no such input.
+ * @throws CtlError
+ */
 export async function putRequest(
   args: readonly string[],
   flags: FlagValues<typeof PUT_FLAGS>,

@@ -72,7 +72,7 @@ export const snapshotRestore = command({
   },
 });
 
-/** @throws RefusedError with etcd's message. */
+/** Validates the flags, and computes the IDs of the new cluster. @throws RefusedError with etcd's message. */
 async function newCluster(flags: FlagValues<typeof FLAGS>): Promise<FoundedCluster> {
   const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
   ownUrls(cluster, flags.name);

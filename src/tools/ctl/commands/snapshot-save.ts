@@ -48,7 +48,11 @@ export const snapshotSave = command({
   },
 });
 
-/** Prefers a member with a leader, because a partitioned member has old data. @throws RpcError */
+/**
+ * Chooses the member to download from. It prefers a member that has a leader, because a partitioned member may have old
+ * data.
+ * @throws RpcError
+ */
 async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): Promise<string> {
   let fallback: string | undefined;
   let failure: unknown;
@@ -70,7 +74,7 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): P
   return fallback;
 }
 
-/** @returns The storage version, which is empty before etcd 3.6. */
+/** Downloads the snapshot into `file`. Returns the storage version, which is empty before etcd 3.6. */
 async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<string> {
   const line = progress("requesting a snapshot");
   try {
@@ -81,7 +85,7 @@ async function receive(client: GrpcClient, options: CallOptions, file: FileHandl
     let storageVersion = "";
     for await (const { blob, remainingBytes, version } of stream) {
       storageVersion = version;
-      // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.
+      // Use `writeFile`, because `write` may stop halfway on a nearly full disk.
       await file.writeFile(blob);
       size += blob.length;
       line.show(

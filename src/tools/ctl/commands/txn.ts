@@ -59,7 +59,7 @@ async function untilEmpty<T extends Compare | RequestOp>(
   }
 }
 
-/** @throws Failure */
+/** Parses a get, put or del line. @throws CtlError */
 async function readOperation(line: string): Promise<RequestOp> {
   const [verb = "", ...argv] = splitWords(line);
   if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);

@@ -103,7 +103,7 @@ export const userRevokeRole = command({
   },
 });
 
-/** @throws Failure */
+/** Prompts twice for a new password, or reads it from standard input. @throws CtlError */
 async function passwordOf(name: string, isInteractive: boolean): Promise<string> {
   if (!isInteractive) return /^\s*(\S*)/.exec(await nextLine())?.[1] ?? "";
   const password = await promptPassword(`Password of ${name}: `);

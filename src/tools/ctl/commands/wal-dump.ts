@@ -74,7 +74,7 @@ function describeEnd({ path, offset, size, torn }: LogEnd, shown: number): strin
     : end;
 }
 
-/** @throws RefusedError no_log */
+/** Finds the log in a data directory, a `member` folder or a log directory. @throws RefusedError no_log */
 function findLog(given: string): string {
   for (const directory of [join(given, "member/wal"), join(given, "wal"), given])
     if (listSegments(directory).length > 0) return directory;
@@ -84,7 +84,9 @@ function findLog(given: string): string {
   );
 }
 
-/** The log may begin after the requested index, because old segments are removed. */
+/**
+ * Returns the index to start reading at. The log may begin after the requested index, because old segments are removed.
+ */
 function firstIndex(directory: string, requested: number): number {
   return Math.max(requested, listSegments(directory)[0]?.index ?? 0);
 }
@@ -95,7 +97,7 @@ function parseKind(text: string): EntryKind {
   return kind;
 }
 
-/** Respects backpressure, because a log can be larger than the memory. */
+/** Prints a line and respects backpressure, because a log can be larger than the available memory. */
 async function printLine(text: string): Promise<void> {
   if (!process.stdout.write(`${text}\n`)) await once(process.stdout, "drain");
 }

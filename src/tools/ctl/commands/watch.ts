@@ -48,7 +48,7 @@ export const watch = command({
 
 type Split = readonly [keys: readonly string[], program: readonly string[]];
 
-/** @throws Failure */
+/** Separates the key range from the program to run. The range may also come from variables. @throws CtlError */
 function split(
   { environment }: Session,
   args: readonly string[],
@@ -66,7 +66,7 @@ function split(
   return [keys, program ?? []];
 }
 
-/** @throws Failure */
+/** Creates a watch on the key or range. @throws CtlError */
 function createWatcher(client: GrpcClient, keys: readonly string[], flags: Values): ResumingWatch {
   if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
   const { key, rangeEnd } = parseKeyRange(keys, { prefix: flags.prefix, fromKey: false });
@@ -90,7 +90,7 @@ async function follow(session: Session, watcher: ResumingWatch, program: readonl
   }
 }
 
-/** @throws Failure with the first program that fails. */
+/** Runs the program once for each event. @throws CtlError as soon as a run fails. */
 async function runForEach(
   { environment }: Session,
   { header, events }: WatchResponse,
@@ -150,7 +150,7 @@ async function interactive(session: Session): Promise<never> {
   }
 }
 
-/** @throws Failure */
+/** Parses the arguments of an interactive `watch` line. @throws CtlError */
 function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
   try {
     const { args, given, afterDashes } = readFlags(FLAGS, argv);

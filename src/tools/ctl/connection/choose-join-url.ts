@@ -3,14 +3,15 @@ import { existsSync } from "node:fs";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import type { Invocation } from "../global-flags.ts";
 
-/** Whether the flags say by themselves where to connect. */
+/** Whether the flags name the endpoints, directly or through SRV records. */
 export function namesEndpoints(flags: ReadonlySet<string>): boolean {
   return flags.has("endpoints") || flags.has("discovery-srv");
 }
 
 /**
- * Explicit endpoints beat a join URL that is not on the command line, so that a command for a test cluster cannot
- * reach production. @throws RefusedError bad_secret
+ * Returns the join URL to use, if any. Explicit endpoints take precedence over a join URL that is not on the command
+ * line, so that a command for a test cluster cannot reach production.
+ * @throws RefusedError bad_secret
  */
 export async function chooseJoinUrl({
   values,
@@ -24,7 +25,7 @@ export async function chooseJoinUrl({
   const variables = [JOIN_URL_VARIABLE, "QUORATE_DISCOVERY", "ETCD_DISCOVERY"].map(
     (name) => environment[name],
   );
-  // Most commands have no join URL, and must not wait for the modules that read one.
+  // Most commands have no join URL. Return early, so that they do not have to load the modules that read one.
   if (![discovery, values.secretFile, ...variables].some(Boolean) && !existsSync(MEMBER_ENV_FILE))
     return undefined;
   const { findJoinUrl } = await import("#client/signed/find-join-url.ts");
@@ -34,7 +35,8 @@ export async function chooseJoinUrl({
     { ...values, discovery: discovery || (isSigned(shared) ? shared : "") },
     environment,
   );
-  // Whatever is in QUORATE_JOIN_URL is meant as a join URL, so a mistake there must not lead to localhost.
+  // Treat any value of QUORATE_JOIN_URL as a join URL, so that a malformed value causes an error instead of a
+  // connection to localhost.
   return found !== undefined && (isSigned(found) || found === environment[JOIN_URL_VARIABLE])
     ? found
     : undefined;

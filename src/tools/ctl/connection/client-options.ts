@@ -13,7 +13,10 @@ import { chooseJoinUrl, namesEndpoints } from "./choose-join-url.ts";
 
 export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
 
-/** Discovers the endpoints and prompts for the password, if the flags ask for it. @throws Failure */
+/**
+ * Builds the client's options. If the flags ask for it, this discovers the endpoints and prompts for the password.
+ * @throws CtlError
+ */
 export async function clientOptions(invocation: Invocation): Promise<ClientOptions> {
   const { values, given } = invocation;
   const { authJwtToken, maxRequestBytes, maxRecvBytes } = values;
@@ -42,7 +45,7 @@ async function findCluster(invocation: Invocation): Promise<ClientOptions> {
     const isSecure = !values.insecureTransport || [cert, key, cacert].some((file) => file !== "");
     return { endpoints: await endpointsOf(values), isSecure, tls: openTls(values) };
   }
-  // Nobody signs SRV records, so they must not lead to plain text.
+  // SRV records are not signed, so with a join URL they must not downgrade the connection to plain text.
   const selection = { ...values, discovery: "", insecureDiscovery: false };
   const source = typed.has("discovery-srv") ? { endpoints: [] } : { discoverySrv: "" };
   const selected = namesEndpoints(typed) ? await endpointsOf({ ...selection, ...source }) : undefined;
@@ -83,7 +86,10 @@ function openTls(values: GlobalValues): ClientTls {
   }
 }
 
-/** Like etcd's client, skips authentication without a password: a certificate may identify the user. */
+/**
+ * Returns the credentials to log in with. Like etcd's client, it skips the login if there is no password, because a
+ * certificate may identify the user.
+ */
 async function userOf({ user, password }: GlobalValues): Promise<GrpcClientOptions["user"]> {
   if (user === "") return undefined;
   const credentials =

@@ -11,7 +11,10 @@ const PROBE_TIMEOUT_MS = 1000;
 const CA_FLAG = "--cacert=FILE";
 const CERTIFICATE_FLAGS = "--cert=FILE --key=FILE";
 
-/** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it may be a member. */
+/**
+ * Probes an endpoint, and returns a hint about what is wrong, or undefined if the server may well be a member.
+ * @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` …
+ */
 export async function diagnose(
   url: string,
   tls: ClientTls,

@@ -13,10 +13,13 @@ import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { ExitCode, Failure, textOf } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 
-/** @returns client URLs. The list is empty if `--insecure-discovery=false` rules out all records. @throws Failure */
+/**
+ * Discovers the client URLs. The list is empty if `--insecure-discovery=false` rules out all records.
+ * @throws CtlError
+ */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
-    // A join URL only gets here from the environment, if explicit endpoints have beaten it.
+    // Ignore a join URL. It can only get here if it came from the environment and explicit endpoints took precedence.
     if (values.discovery !== "" && !isSigned(values.discovery)) return await byToken(values);
     return values.discoverySrv === "" ? [] : await bySrv(values);
   } catch (error) {
@@ -37,7 +40,8 @@ async function bySrv(values: GlobalValues): Promise<readonly string[]> {
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { discovery, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  // Earlier releases had one set of flags for the service and the members of an open token.
+  // Fall back to --cacert, --cert and --key, because earlier releases used them for both the service and the members of
+  // an open token.
   const { url, http } = tokenService(discovery, {
     caFile: values.discoveryCacert || caFile,
     certFile: values.discoveryCert || certFile,

@@ -24,7 +24,7 @@ import type { Invocation } from "../global-flags.ts";
 const FOUNDING_WAIT_MS = 30_000;
 const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-file or --discovery";
 
-/** By endpoint. */
+/** The connection error of each endpoint. */
 type Failures = ReadonlyMap<string, Error>;
 
 export interface SignedCluster extends Pick<GrpcChannelOptions, "isSecure" | "verify"> {
@@ -33,7 +33,8 @@ export interface SignedCluster extends Pick<GrpcChannelOptions, "isSecure" | "ve
 }
 
 /**
- * @param selected The endpoints that the command line names. With them, nobody is asked for the members.
+ * Finds the cluster's members, and returns the endpoints and TLS settings to reach them with.
+ * @param selected The endpoints from the command line. If there are any, the members are not looked up.
  * @throws UsageError, RefusedError or EnvironmentError.
  */
 export async function openSignedCluster(
@@ -42,7 +43,7 @@ export async function openSignedCluster(
   selected: readonly string[] | undefined,
 ): Promise<SignedCluster> {
   const { url, key } = requireJoinUrl(joinUrl, findPreviousJoinUrl(environment, joinUrl));
-  // The caller logs in by itself, because it may have to prompt for the password.
+  // Pass no user. The caller logs in later, because it may have to prompt for the password.
   const access = await openMemberAccess(key, { ...values, user: "" });
   if (selected !== undefined) return { endpoints: selected, isSecure: true, tls: access.tls };
 
@@ -83,7 +84,9 @@ function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boo
   };
 }
 
-/** @returns undefined as soon as a member of the cluster answers. */
+/**
+ * Connects to all endpoints. Returns undefined as soon as a member of the cluster responds, and otherwise the failures.
+ */
 async function probe(options: SignedCluster, timeoutMs: number): Promise<Failures | undefined> {
   const closing = new AbortController();
   const settled = Promise.withResolvers<void>();
@@ -107,7 +110,10 @@ async function probe(options: SignedCluster, timeoutMs: number): Promise<Failure
   return isReachable ? undefined : failures;
 }
 
-/** @returns undefined if the members may only be restarting, in which case the command waits for them as usual. */
+/**
+ * Turns the failures into an error if waiting cannot help. Returns undefined if the members may only be restarting, in
+ * which case the command waits for them as usual.
+ */
 function explainFailures(failures: Failures, access: MemberAccess): EnvironmentError | undefined {
   const details = [...failures]
     .map(([endpoint, { message }]) => `${endpoint}: ${message}`)

@@ -58,7 +58,7 @@ export const HEALTH: Formats<readonly EndpointHealth[]> = {
     ]),
 };
 
-/** @param is36 Adds the fields that etcdctl 3.6 introduced. */
+/** The formats of `endpoint status`. @param is36 Adds the fields that etcdctl 3.6 introduced. */
 export function statusFormats(is36: boolean): Formats<readonly EndpointResult<StatusResponse>[]> {
   const since36 = <T>(...parts: T[]): T[] => (is36 ? parts : []);
   const unset = is36 ? {} : { storageVersion: "", dbSizeQuota: 0, downgradeInfo: undefined };
@@ -112,7 +112,7 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
 const unusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
   dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
 
-/** @param is36 Adds the revision of the hash, which etcdctl 3.6 introduced. */
+/** The formats of `endpoint hashkv`. @param is36 Adds the revision of the hash, which etcdctl 3.6 introduced. */
 export function hashFormats(is36: boolean): Formats<readonly EndpointResult<HashKVResponse>[]> {
   const revision: Column<HashKVResponse> = ["HASH REVISION", ({ hashRevision }) => hashRevision];
   return {
@@ -129,7 +129,10 @@ export function hashFormats(is36: boolean): Formats<readonly EndpointResult<Hash
   };
 }
 
-/** @param unset Default values for the fields to leave out. */
+/**
+ * Formats each endpoint's response as JSON.
+ * @param unset Resets fields to their default values, so that they are left out.
+ */
 function byEndpoint(
   all: readonly EndpointResult<object>[],
   name: "Status" | "HashKV",

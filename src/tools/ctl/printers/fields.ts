@@ -17,7 +17,10 @@ export const field = (name: string, value: string | number | bigint | boolean): 
 export const bytesField = (name: string, value: Uint8Array): string => field(name, quoted(textOfRaw(value)));
 export const END_OF_ITEM = "\n";
 
-/** etcdctl 3.5 ignores `--hex` in this format. @param digits The least number of hexadecimal digits. */
+/**
+ * A line with an ID, which is hexadecimal with `--hex`. etcdctl 3.5 ignores `--hex` in this format.
+ * @param digits The minimum number of hexadecimal digits.
+ */
 export function idField(name: string, value: bigint, digits = 0): FieldLine {
   return (style) =>
     field(name, style.hex && printsAs36(style) ? value.toString(16).padStart(digits, "0") : value);

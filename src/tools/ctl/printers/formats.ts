@@ -1,4 +1,4 @@
-/** The formats of `--write-out`, of which each result has some. Source: etcd `etcdctl/ctlv3/command/printer.go`. */
+/** The formats of `--write-out`. Each result supports some of them. Source: etcd `etcdctl/ctlv3/command/printer.go`. */
 import { quoted } from "#lib/go/quote.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { ExitCode, Failure } from "../exit.ts";
@@ -6,10 +6,10 @@ import { type FieldLine, header, type WithHeader } from "./fields.ts";
 import { message } from "./json.ts";
 import { FORMAT_NAMES, type OutputStyle } from "./output-style.ts";
 
-/** A string holds bytes that are not UTF-8 in the form of `raw-text.ts`. */
+/** The formatters of a result. In their strings, bytes that are not UTF-8 are represented as in `raw-text.ts`. */
 export interface Formats<R> {
   readonly simple: (result: R, style: OutputStyle) => string;
-  /** One line, without its end. */
+  /** Returns one line, without a newline. */
   readonly json?: (result: R, style: OutputStyle) => string;
   readonly fields?: (result: R) => readonly FieldLine[];
   readonly table?: (result: R, style: OutputStyle) => string;
@@ -30,7 +30,7 @@ export function confirmation(sentence: string): Formats<WithHeader> {
   return { simple: () => `${sentence}\n`, fields: header };
 }
 
-/** @throws Failure */
+/** Validates the value of `--write-out`. @throws CtlError */
 export function formatNamed(name: string): keyof Formats<unknown> {
   const format = FORMAT_NAMES.find((each) => each === name);
   if (format !== undefined) return format;
@@ -38,7 +38,7 @@ export function formatNamed(name: string): keyof Formats<unknown> {
   throw new Failure(ExitCode.badFeature, "unsupported output format", hint);
 }
 
-/** @throws Failure if the result does not have the chosen format. */
+/** Formats a result as `--write-out` asks. @throws CtlError if the result does not support that format. */
 export function printed<R>(formats: Formats<R>, result: R, style: OutputStyle): string | Uint8Array {
   const format = formatNamed(style.writeOut);
   const output = formats[format]?.(result, style);

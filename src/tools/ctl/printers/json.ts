@@ -12,16 +12,16 @@ import type { WithHeader } from "./fields.ts";
 /** The values are already encoded as JSON. */
 type Fields = Readonly<Record<string, string | number | bigint | boolean>>;
 
-/** Keeps the order of the fields. Their names must need no escapes. */
+/** Builds a JSON object with the fields in their given order. Field names are not escaped. */
 export function object(fields: Fields): string {
   return `{${Object.entries(fields)
     .map(([name, value]) => `"${name}":${value}`)
     .join(",")}}`;
 }
 
-/** @param values Each must already be JSON. */
+/** Builds a JSON array. @param values Each must already be JSON. */
 export const list = (values: readonly string[]): string => `[${values.join(",")}]`;
-/** Returns a JSON string, including its quotes. */
+/** Encodes bytes as a base64 JSON string, including its quotes. */
 export const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
 
 /** Go's client embeds the header in its lease responses, so the header's fields come first in the same object. */
@@ -30,7 +30,7 @@ export function withHeader({ header }: WithHeader, fields: Fields): string {
   return flat === "" ? object(fields) : `{${flat},${object(fields).slice(1)}`;
 }
 
-/** @param type The full name of a protobuf message, such as `etcdserverpb.RangeResponse`. */
+/** Encodes a protobuf message. @param type The message's full name, such as `etcdserverpb.RangeResponse`. */
 export function message(type: string, given: unknown): string {
   const value = decoded(given as object | Encoded) as Readonly<Record<string, unknown>>;
   const fields = MESSAGES[type]?.fields ?? [];
@@ -44,7 +44,7 @@ export function message(type: string, given: unknown): string {
   return `{${parts.join(",")}}`;
 }
 
-/** @returns undefined if the field is unset. */
+/** Encodes a field's value, or returns undefined if the field is unset. */
 function fieldOf(field: FieldDescriptor, value: unknown): string | undefined {
   if (!Array.isArray(value)) return isEmpty(value) ? undefined : single(field, value);
   return value.length === 0 ? undefined : `[${value.map((each) => single(field, each)).join(",")}]`;

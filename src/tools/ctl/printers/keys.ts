@@ -82,7 +82,10 @@ export const WATCH = responseFormats(Watch.Watch, {
 
 export const eventName = (type: EventType): string => (type === EventType.delete ? "DELETE" : "PUT");
 
-/** @returns undefined for a nested transaction, which `txn` never sends. */
+/**
+ * Formats the response to one operation of a transaction. Returns undefined for a nested transaction, which `txn` never
+ * sends.
+ */
 function formatPart<T>(
   { responseRange, responsePut, responseDeleteRange }: ResponseOp,
   format: <R>(formats: Formats<R>, part: R) => T,

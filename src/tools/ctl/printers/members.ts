@@ -45,7 +45,10 @@ export const MEMBERS = responseFormats(Cluster.MemberList, {
   ],
 });
 
-/** @param change The words between the member and the cluster, such as `removed from`. */
+/**
+ * The formats of a response to a membership change.
+ * @param change The words between the member and the cluster, such as `removed from`.
+ */
 export function changedFormats(method: RpcMethodInfo, id: bigint, change: string): Formats<WithHeader> {
   return {
     simple: (response) => changeLine(response, id, change),
@@ -53,7 +56,7 @@ export function changedFormats(method: RpcMethodInfo, id: bigint, change: string
   };
 }
 
-/** The simple format includes the variables to start the new member with. */
+/** The formats of `member add`. The simple format includes the variables to start the new member with. */
 export function addedFormats(name: string, peerUrls: string): Formats<MemberAddResponse> {
   return {
     simple(response, style) {
@@ -80,7 +83,7 @@ function changeLine(response: WithHeader, id: bigint, change: string): string {
 function json({ responseName }: RpcMethodInfo, response: WithHeader, style: OutputStyle): string {
   const text = message(responseName, response);
   if (!style.hex || style.outputVersion !== "3.7") return text;
-  // A string cannot contain the pattern, because its quotes are escaped.
+  // The pattern cannot match inside a string value, because quotes are escaped there.
   return text.replaceAll(/(?<="(?:cluster_id|member_id|ID)":)\d+/g, (id) => hex(BigInt(id)));
 }
 

@@ -11,7 +11,10 @@ export interface OutputStyle {
   readonly outputVersion: (typeof OUTPUT_VERSIONS)[number];
 }
 
-/** @param hasNewFields Whether the response has fields that etcd 3.5 lacks. */
+/**
+ * Whether to print like etcdctl 3.6 or later.
+ * @param hasNewFields Whether the response has fields that etcd 3.5 lacks.
+ */
 export function printsAs36({ outputVersion }: OutputStyle, hasNewFields = false): boolean {
   return outputVersion === "auto" ? hasNewFields : outputVersion !== "3.5";
 }

@@ -14,7 +14,7 @@ const BOX = { top: "┌┬┐", middle: "├┼┤", bottom: "└┴┘", dash: 
 /** A heading, and the function that fills its cell in each row. */
 export type Column<T> = readonly [heading: string, cell: (row: T) => string | number | boolean];
 
-/** The two formats of a list. The simple one has a comma-separated line for each row. */
+/** The simple and the table format of a list. The simple format has a comma-separated line for each row. */
 export function rowFormats<R, T>(
   rowsOf: (result: R) => readonly T[],
   columns: readonly Column<T>[],

@@ -1,4 +1,4 @@
-/** Asks the agents of a cluster with a join URL, as `quorate status` does. */
+/** Queries the agents of a cluster with a join URL, as `quorate status` does. */
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
@@ -7,11 +7,14 @@ import { expectedFailure } from "../node-messages.ts";
 
 interface AgentRoutes {
   readonly network: AgentNetwork;
-  /** The agents to ask besides those that the token lists, such as the one on this machine. */
+  /** More agents to query besides those that the token lists, such as the agent on this machine. */
   readonly addresses: readonly string[];
 }
 
-/** @param state Undefined if the token could not be read, which the token's section reports. */
+/**
+ * Finds the cluster's machines and queries their agents.
+ * @param state Undefined if the token could not be read. The token's own section reports that.
+ */
 export async function askAgents(
   open: () => Promise<AgentRoutes>,
   state: VerifiedState | undefined,

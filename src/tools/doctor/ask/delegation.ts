@@ -5,10 +5,10 @@ import { addressesOf, queryOverTcp, queryServer, resolverWithin } from "../dns-q
 import type { DelegationFacts } from "../judge/delegation.ts";
 import { askZone, hasAuthority } from "./zone.ts";
 
-/** Further addresses of a name server are ignored. */
+/** The most addresses of one name server that are queried. */
 const ADDRESSES_MAX = 8;
 
-/** Asks this machine's resolver, the parent zone, and each name server over both transports. */
+/** Queries this machine's resolver, the parent zone, and each name server over both UDP and TCP. */
 export async function askDelegation(zone: ServedZone, timeoutMs: number): Promise<DelegationFacts> {
   const resolver = await resolverWithin(timeoutMs);
   const [resolverFailure, observed] = await Promise.all([
@@ -19,7 +19,8 @@ export async function askDelegation(zone: ServedZone, timeoutMs: number): Promis
     askZone(zone.name, { names: { https: zone.name, http: zone.name }, resolver, timeoutMs }),
   ]);
   const delegated = observed?.name === zone.name ? observed.servers : [];
-  // The service's own servers are asked even without a delegation, so that one run also finds a closed port.
+  // Query the service's own name servers even if they are not delegated to, so that the same run also finds a closed
+  // port.
   const own = await Promise.all(
     zone.name_servers
       .filter(({ name }) => delegated.every((each) => each.name !== name))

@@ -52,7 +52,10 @@ const WRITES = 60;
 /** On a slow disk the measurement stops after this time. */
 const MEASURE_MS = 3000;
 
-/** Writes and removes a test file, and blocks for up to 3 s. An error of the file system becomes `problem`. */
+/**
+ * Inspects a data directory. This writes and removes a test file, and blocks for up to 3 s. A file system error is
+ * returned as `problem`.
+ */
 export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
   const { dataDir, walDir } = directories;
   const facts: DiskFacts = { dataDir, kind: "absent", syncMs: [] };
@@ -128,7 +131,9 @@ export function nearestExisting(path: string): string {
   return existing;
 }
 
-/** If the folder does not exist yet, this measures the disk that would hold it. */
+/**
+ * Times a series of small synced writes. If the folder does not exist yet, this measures the disk that would hold it.
+ */
 function measureFsync(folder: string): readonly number[] {
   const path = join(nearestExisting(folder), `quorate-doctor-${process.pid}`);
   const file = openSync(path, "wx", 0o600);

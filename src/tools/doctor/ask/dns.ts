@@ -7,7 +7,10 @@ import { addressesOf, resolverWithin } from "../dns-query.ts";
 import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
 import { askZone } from "./zone.ts";
 
-/** @param ownHosts The hosts of the URLs that the member advertises. */
+/**
+ * Looks up the SRV records and the addresses of their targets.
+ * @param ownHosts The hosts of the URLs that the member advertises.
+ */
 export async function askDns(
   question: Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">,
   ownHosts: readonly string[],

@@ -34,13 +34,19 @@ export interface HealthFacts {
   readonly members: readonly rpc.Member[];
   /** The peer URLs that refuse connections, although their member answers clients on the same host. */
   readonly closedPeerUrls?: readonly string[];
-  /** Undefined if no machine is joining. Authentication makes the record unreadable. */
+  /**
+   * Undefined if no machine is joining. It is `unreadable` if the read fails, for example because authentication is
+   * enabled.
+   */
   readonly joinRecord?: JoinRecord | "unreadable" | undefined;
 }
 
 /** A member that seems to lag gets this long to catch up. */
 const LATER_MS = 1000;
-/** A firewall often hides peer ports from clients, so silence after this time is not reported. */
+/**
+ * The timeout for connecting to a peer port. A timeout is not reported, because a firewall often hides peer ports from
+ * clients.
+ */
 const PEER_PORT_MS = 500;
 
 /** Queries the given endpoints, and then the members that they do not cover. */
@@ -124,7 +130,11 @@ async function readJoinRecord(
   return pair && parseJoinRecord(utf8Decode(pair.value));
 }
 
-/** @param date A `Date` header, which has whole seconds. @param from,to The local times of request and response. */
+/**
+ * Estimates how far the endpoint's clock is ahead of this machine's.
+ * @param date A `Date` header, which has whole seconds.
+ * @param from,to The local times of request and response.
+ */
 function readClock(date: string, from: number, to: number): EndpointFacts["clock"] {
   const second = Date.parse(date);
   if (Number.isNaN(second)) return undefined;

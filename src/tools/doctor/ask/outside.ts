@@ -15,22 +15,22 @@ import { addressesOf } from "../dns-query.ts";
 import { listAt, textAt, textsAt } from "../files/yaml-values.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../judge/outside.ts";
 
-/** Further zones, name servers and addresses in a response are ignored. */
+/** The most zones, name servers or addresses that are taken from a list in a response. */
 const LIST_MAX = 8;
 
-/** Returns a server's URL with its port, which the clients for members require. */
+/** Returns a server's URL with an explicit port, which our clients for members require. */
 export function withPort(url: string | URL): string {
   const { secure, host, port } = urlTarget(typeof url === "string" ? new ZonedUrl(url) : url);
   return `${secure ? "https" : "http"}://${joinHostPort(host.replace("%", "%25"), port)}`;
 }
 
-/** Recognizes only quorate's discovery service, also on the plain port of a public one. */
+/** Whether the server is quorate's discovery service. This also recognizes the plain HTTP port of a public service. */
 export async function isService(url: string, probe: ServerProbe): Promise<boolean> {
   const { body = "" } = (await get(url, "/version", probe)) ?? {};
   return body.startsWith('{"quorate":') || body.includes(NEEDS_HTTPS);
 }
 
-/** @param url The service's base URL, without a trailing slash. */
+/** Requests the service's endpoints as a user would. @param url The service's base URL, without a trailing slash. */
 export async function askOutside(url: string, probe: ServerProbe): Promise<OutsideFacts> {
   const { host, secure } = urlTarget(new ZonedUrl(url));
   const [connection, addresses] = await Promise.all([probe.connect(withPort(url)), addressesOf(host)]);
@@ -52,7 +52,10 @@ export async function askOutside(url: string, probe: ServerProbe): Promise<Outsi
   return { url, host, addresses, connection, health, about, metrics, grpcFailure, challenge, plainHealth };
 }
 
-/** Keeps only valid names and addresses, because the report offers them for pasting. */
+/**
+ * Parses the response of `/about`. It keeps only valid names and addresses, because the report prints them for the user
+ * to paste.
+ */
 export function parseAbout(body: string): About | undefined {
   const parsed = parseJsonObject(body);
   const url = textAt(parsed, "url");
@@ -73,11 +76,17 @@ export function parseAbout(body: string): About | undefined {
   return { url, public: parsed?.["public"] === true, acme: parsed?.["acme"] === true, zones };
 }
 
-/** The certificate is judged separately, so that an invalid one does not hide other problems. */
+/**
+ * Returns a probe that skips certificate verification. The certificate is checked separately, so that an invalid
+ * certificate does not hide other problems.
+ */
 const unverified = ({ tls, timeoutMs }: ServerProbe): ServerProbe =>
   new ServerProbe({ options: () => ({ ...tls.options(), rejectUnauthorized: false }) }, timeoutMs);
 
-/** @param url May lack a port, and may have a path. @returns undefined without a response. */
+/**
+ * Sends a GET request, and returns undefined if there is no response.
+ * @param url May lack a port, and may have a path.
+ */
 function get(url: string, path: string, probe: ServerProbe): Promise<HttpResponse | undefined> {
   const { host, pathname } = new ZonedUrl(url);
   return unverified(probe).get(withPort(url), pathname.replace(/\/$/, "") + path, { Host: host });

@@ -25,7 +25,7 @@ export interface PeerFacts extends PeerAddress {
 }
 
 export interface PeerAnswer extends RemoteCluster {
-  /** `3.5.16` */
+  /** The peer's etcd version, such as `3.5.16`. */
   readonly version: string;
   /** The shortest of `PROBES` round trips. */
   readonly roundTripMs: number;
@@ -36,7 +36,10 @@ export interface PeerAnswer extends RemoteCluster {
 /** Several probes are needed because a busy machine answers some of them late. */
 const PROBES = 5;
 
-/** @param isWaiting The peer is still bootstrapping and cannot respond, so only the connection is tested. */
+/**
+ * Queries one peer.
+ * @param isWaiting Whether the peer is still bootstrapping. It cannot respond then, so only the connection is tested.
+ */
 export async function askPeer(peer: PeerAddress, probe: ServerProbe, isWaiting: boolean): Promise<PeerFacts> {
   const connection = await probe.connect(peer.url, !isWaiting);
   if (connection.type !== "connected" || isWaiting)

@@ -1,4 +1,7 @@
-/** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
+/**
+ * Queries a discovery service for its health and for a token's record of refusals. Services other than quorate's may
+ * offer neither.
+ */
 
 import { isTokenStatus } from "#client/http/response-shapes.ts";
 import { send, type TokenService } from "#client/http/token-service.ts";
@@ -10,10 +13,13 @@ import { formatId, memberId } from "#wire/proto/member-id.ts";
 import type { ServiceFacts } from "../judge/service.ts";
 import { expectedFailure } from "../node-messages.ts";
 
-/** A longer text, such as a proxy's error page, is cut. */
+/** Longer texts, such as a proxy's error page, are cut to this length. */
 const REASON_LENGTH_MAX = 300;
 
-/** @param spelling The token exactly as the member has it, which is hashed into every member ID. */
+/**
+ * Requests the service's health and the token's status.
+ * @param spelling The token exactly as the member has it, which is hashed into every member ID.
+ */
 export async function askService(token: TokenService, spelling: string): Promise<ServiceFacts> {
   const healthUrl = token.url.origin + token.url.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
   try {
@@ -49,7 +55,10 @@ export async function askService(token: TokenService, spelling: string): Promise
   }
 }
 
-/** Leaves out a refusal if the same name has registered since, or the cluster has completed or reported since. */
+/**
+ * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
+ * cluster has completed or reported since.
+ */
 function openRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
   const completedAt =
     state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";

@@ -8,7 +8,10 @@ import type { SignedFacts } from "../judge/signed-token.ts";
 import { expectedFailure } from "../node-messages.ts";
 import { askService } from "./service.ts";
 
-/** @throws EnvironmentError if the service is unreachable or failing. */
+/**
+ * Reads the token and checks this machine's clock.
+ * @throws EnvironmentError if the service is unreachable or failing.
+ */
 export async function askSignedToken(service: TokenService, token: string): Promise<SignedFacts> {
   const reader = new SignedToken(service, {
     token,
@@ -24,7 +27,7 @@ export async function askSignedToken(service: TokenService, token: string): Prom
   } catch (failure) {
     wrongClock = expectedFailure(failure);
   }
-  // A redirect would let the service send this machine to any address in its network.
+  // Do not follow redirects, which would let the service send this machine to any address in the machine's own network.
   const http: TokenService["http"] = {
     request: (url, request) => service.http.request(url, { ...request, redirect: "manual" }),
   };

@@ -24,8 +24,9 @@ import { askService } from "./service.ts";
 import { askSignedToken } from "./signed-token.ts";
 
 /**
+ * Reads an open or signed token by its URL.
  * @param proxy The value of `--discovery-proxy`.
- * @param environment Has the proxy variables. The default is doctor's own.
+ * @param environment Supplies the proxy variables. The default is doctor's own environment.
  */
 export async function askToken(
   tokenUrl: string,
@@ -96,7 +97,7 @@ async function askServiceOfV3(
   timeoutMs: number,
 ): Promise<ServiceFacts | undefined> {
   const [url] = httpUrlsOf(config);
-  // A direct request shows whether only the proxy is in the way.
+  // Bypass any proxy, to find out whether the proxy is the only problem.
   const http = HttpClient.fromFiles(config, { environment: {} });
   return url && (await askService({ url, http, timeoutMs }, config.token));
 }

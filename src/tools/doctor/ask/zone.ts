@@ -1,4 +1,4 @@
-/** Finds the zone that holds a domain's SRV records, and asks each of its name servers directly. */
+/** Finds the zone that holds a domain's SRV records, and queries each of its name servers directly. */
 import type { Resolver } from "node:dns/promises";
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
@@ -22,28 +22,33 @@ interface Delegation {
 type QueriedServer = NameServer & { readonly referral?: Delegation };
 
 const { TYPE, RCODE } = Packet;
-/** Further addresses are not queried. The root zone has 13 servers with two addresses each. */
+/** The most name server addresses that are queried. The root zone has 13 servers with two addresses each. */
 const SERVER_ADDRESSES_MAX = 26;
-/** The addresses of further targets are not compared. */
+/** The most SRV targets whose addresses are compared. */
 const TARGETS_MAX = 16;
 
 const canonical = (name: string): string => name.toLowerCase().replace(/\.$/, "");
 const isWithin = (name: string, zone: string): boolean => `.${canonical(name)}`.endsWith(`.${zone}`);
 
-/** @returns undefined if the resolver knows no name servers for the domain or any domain above it. */
+/**
+ * Queries the name servers of the domain's zone. Returns undefined if the resolver knows no name servers for the domain
+ * or any domain above it.
+ */
 export async function askZone(domain: string, question: ZoneQuery): Promise<ObservedZone | undefined> {
   const [closest, above] = await enclosingZones(domain, question.resolver);
   if (closest === undefined) return undefined;
   const referral =
     above &&
     (await askServers(above, question)).find((each) => each.referral?.name === closest.name)?.referral;
-  // A delegation to entirely different servers is the public side of a private zone.
+  // If the parent delegates to entirely different servers, it describes the public side of a private zone, so ignore
+  // it.
   const isDelegated = [...(referral?.servers.keys() ?? [])].some((name) => closest.servers.has(name));
   let parent = isDelegated ? above?.name : undefined;
   let zone = isDelegated
     ? { ...closest, servers: new Map([...closest.servers, ...(referral?.servers ?? [])]) }
     : closest;
-  // The resolver cannot name the servers of a broken or new zone, but the parent can. Each referral leads further down.
+  // The resolver cannot name the servers of a broken or new zone, but the parent zone can, so follow its referrals. The
+  // loop ends because each referral leads further down.
   for (;;) {
     const servers = await askServers(zone, question);
     const next = servers.find((each) => each.referral !== undefined)?.referral;
@@ -53,7 +58,7 @@ export async function askZone(domain: string, question: ZoneQuery): Promise<Obse
   }
 }
 
-/** Returns the closest zone first. */
+/** Returns the zones that contain the domain, the closest first. */
 async function enclosingZones(domain: string, resolver: Resolver): Promise<readonly Delegation[]> {
   const names = canonical(domain)
     .split(".")
@@ -136,7 +141,7 @@ async function askServer(
   };
 }
 
-/** An authoritative denial of the name also counts. */
+/** Whether a DNS answer is authoritative. An authoritative NXDOMAIN also counts. */
 export const hasAuthority = (answer: Packet | undefined): boolean =>
   answer?.header.aa === 1 &&
   (answer.header.rcode === RCODE.NOERROR || answer.header.rcode === RCODE.NXDOMAIN);

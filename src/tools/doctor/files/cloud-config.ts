@@ -16,10 +16,13 @@ import { entriesOf, listAt, readDocuments, textAt, textsAt, valueAt } from "./ya
 
 /** CoreOS's address variables, and cloud-init's Jinja expressions. */
 const PLACEHOLDER = /\$(?:private|public)_ipv4|\{\{[^{}]*\}\}/g;
-/** A sample can replace only the machine's own name or address. Other expressions may be whole URLs or lists. */
+/**
+ * Matches the placeholders for the machine's own name or address. Only these can be replaced with a sample, because
+ * other expressions may be whole URLs or lists.
+ */
 const OWN_NAME = /ipv[46]|_ip\b|address\b|hostname|instance.id/;
 
-/** @throws RefusedError if a member's settings cannot be worked out. */
+/** Returns the members that a cloud-config starts. @throws RefusedError if a member's settings cannot be worked out. */
 export function readCloudConfig(path: string, text: string): readonly Launch[] {
   const [document] = readDocuments(
     text.replaceAll(PLACEHOLDER, (all) =>

@@ -21,7 +21,7 @@ import { entriesOf, listAt, textAt, textsAt, valueAt } from "./yaml-values.ts";
 
 type Services = readonly (readonly [name: string, service: unknown])[];
 
-/** @throws RefusedError for a quote that is not closed. */
+/** Returns the members that a compose file starts. @throws RefusedError for a quote that is not closed. */
 export function readCompose(path: string, document: unknown, shell: Environment): readonly Launch[] {
   const folder = dirname(resolve(path));
   const variables = { ...parseEnv(localFiles.read(join(folder, ".env")) ?? ""), ...shell };
@@ -73,7 +73,10 @@ export function readCompose(path: string, document: unknown, shell: Environment)
   });
 }
 
-/** The shell that runs Compose may have variables that doctor's shell lacks. */
+/**
+ * An unset variable is unknown rather than empty, because the shell that runs Compose may have variables that doctor's
+ * shell lacks.
+ */
 const notSet = (name: string): string => unknownValue(`the variable ${name} is not set here`);
 
 function interpolate(text: string, variables: Environment): string {

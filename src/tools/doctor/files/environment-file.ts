@@ -15,7 +15,10 @@ const ENTRY = new RegExp(
 );
 const EXPANSION = /\$[\w{(]|`/;
 
-/** @param isOfUnit True if a unit reads the file. Otherwise a shell may read it, which accepts `export`. */
+/**
+ * Parses the variables, and reports lines that will not work as intended.
+ * @param isReadByUnit True if a unit reads the file. Otherwise it may be read by a shell, which accepts `export`.
+ */
 export function readEnvironmentFile(path: string, text: string, isOfUnit: boolean): EnvironmentFile {
   const variables: Record<string, string> = {};
   const findings: Finding[] = [];

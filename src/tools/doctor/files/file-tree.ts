@@ -4,13 +4,13 @@ import { matchesGlob } from "node:path";
 import { EnvironmentError, messageOf } from "#lib/errors.ts";
 
 export interface FileTree {
-  /** @returns undefined if the file does not exist. @throws EnvironmentError file_unreadable */
+  /** Returns a file's text, or undefined if it does not exist. @throws EnvironmentError file_unreadable */
   read(path: string): string | undefined;
   /** Returns the matching paths in sorted order. */
   glob(pattern: string): readonly string[];
 }
 
-/** A larger file is rejected: it is a database or a log that was named by mistake. */
+/** Larger files are rejected, because they are probably a database or a log that was named by mistake. */
 export const FILE_BYTES_MAX = 1024 * 1024;
 
 export const localFiles: FileTree = {

@@ -32,7 +32,7 @@ export interface Launch extends Invocation {
 }
 
 export interface LaunchSite {
-  /** The network that the member uses. Ports and peers can only be tried on this machine's. */
+  /** The network that the member uses. Ports and peers can only be tested if it is this machine's network. */
   readonly network: "local" | "container" | "remote";
   /** Translates a path of the member. Returns undefined if the file is not visible on this machine. */
   readonly localPath: (path: string) => string | undefined;
@@ -80,7 +80,7 @@ export const unknownInvocation = (reason: string): Invocation => ({
   environment: {},
 });
 
-/** A folder is inside itself. Links are not followed. */
+/** Whether a path is the folder itself or lies below it. Links are not followed. */
 export const isInside = (path: string, folder: string): boolean =>
   relative(folder, path).split("/")[0] !== "..";
 
@@ -107,7 +107,7 @@ const KNOWN_IMAGE =
   /^(?:(?:.*\/)?quorate|(?:(?:.*\/)?(?:coreos|etcd-development|bitnami\w*|(?:\w+\.)?k8s\.[\w.]+)\/)?etcd(?:-a(?:md|rm)64)?)(?:[:@][^/]*)?$/;
 
 /**
- * Finds the member in a command, also behind `env`, `quorate join` or a simple `sh -c`.
+ * Finds the member in a command, even behind `env`, `quorate join` or a simple `sh -c`.
  * @returns undefined if the command starts something else.
  * @throws RefusedError for a quote that is not closed.
  */
@@ -133,7 +133,10 @@ export function invocationOf(command: readonly string[], environment: Environmen
   );
 }
 
-/** `quorate join` takes a program of any name for etcd, and by default the one on the PATH. */
+/**
+ * Finds the member that `quorate join` wraps. The agent treats a program of any name as etcd, and by default runs the
+ * etcd on the PATH.
+ */
 function wrappedBy(joinArgv: readonly string[], environment: Environment): Invocation {
   const command = joinArgv.includes("--") ? joinArgv.slice(joinArgv.indexOf("--") + 1) : ["etcd"];
   return {
@@ -149,13 +152,16 @@ export interface Container {
   readonly image: string;
   /** True if the image is built from a Dockerfile, so that its name says nothing. */
   readonly isBuilt?: boolean;
-  /** Empty for the image's own. */
+  /** Empty if the container uses the image's own entry point. */
   readonly entryPoint: readonly string[];
   readonly args: readonly string[];
   readonly environment: Environment;
 }
 
-/** @returns undefined if the container runs something else. @throws RefusedError for a quote that is not closed. */
+/**
+ * Finds the member that a container runs, or returns undefined if it runs something else.
+ * @throws RefusedError for a quote that is not closed.
+ */
 export function containerInvocation(container: Container): Invocation | undefined {
   const { image, isBuilt = false, entryPoint, environment } = container;
   const command = containerCommand(container);

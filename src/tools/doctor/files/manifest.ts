@@ -12,7 +12,7 @@ import {
 import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
 import { entriesOf, listAt, textAt, textsAt, valueAt } from "./yaml-values.ts";
 
-/** @throws RefusedError for a quote that is not closed. */
+/** Returns the members that the manifests start. @throws RefusedError for a quote that is not closed. */
 export function readManifests(path: string, documents: readonly unknown[]): readonly Launch[] {
   const objects = documents.flatMap((document) =>
     textAt(document, "kind") === "List" ? listAt(document, "items") : [document],
@@ -56,7 +56,10 @@ export function readManifests(path: string, documents: readonly unknown[]): read
   });
 }
 
-/** Kubernetes leaves a reference to an undefined variable as it is. It defines variables for each Service. */
+/**
+ * Expands `$(NAME)` as Kubernetes does, which leaves a reference to an undefined variable as it is. The variables that
+ * Kubernetes defines for each Service have unknown values.
+ */
 function expand(text: string, variables: Readonly<Record<string, string>>): string {
   return text.replaceAll(/\$\$|\$\((\w+)\)/g, (all, name?: string) => {
     if (name === undefined) return "$";

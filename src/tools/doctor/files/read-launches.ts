@@ -13,9 +13,9 @@ import { loadUnit, loadUnitAt, MEMBER_UNIT, UNIT_FOLDERS, type Unit } from "./un
 import { entriesOf, readDocuments, valueAt } from "./yaml-values.ts";
 
 /**
+ * Returns the members that a file or a unit starts, of which there is at least one.
  * @param path A file, or the name of an installed unit.
- * @returns at least one member.
- * @throws RefusedError for a file that is not understood; EnvironmentError for one that cannot be read.
+ * @throws RefusedError for a file that is not understood; EnvironmentError for a file that cannot be read.
  */
 export function readLaunches(
   path: string,
@@ -58,7 +58,10 @@ function some(launches: readonly Launch[], format: string): readonly Launch[] {
   return launches;
 }
 
-/** A packaged unit sets the name and the data directory, so its environment file alone would describe another member. */
+/**
+ * Finds the installed unit that reads an environment file. A packaged unit sets the name and the data directory, so the
+ * file alone would describe a different member.
+ */
 function unitThatReads(path: string, folders: readonly string[]): Unit | undefined {
   return folders
     .flatMap((folder) => localFiles.glob(`${folder}/{etcd,quorate}*.service`).map((file) => basename(file)))

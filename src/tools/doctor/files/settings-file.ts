@@ -15,7 +15,7 @@ import { entriesOf, readDocuments } from "./yaml-values.ts";
 export const isEnvironmentFile = (text: string): boolean =>
   /^\s*(?:export\s+)?\w+\s*=/.test(text.replaceAll(/^[ \t]*[#;[].*/gm, ""));
 
-/** @returns undefined for any other file. @throws RefusedError for invalid YAML. */
+/** Reads a file of settings, or returns undefined for any other file. @throws RefusedError for invalid YAML. */
 export function launchOfSettings(path: string, text: string): Launch | undefined {
   const launch: Launch = {
     program: undefined,
@@ -45,7 +45,7 @@ export function launchOfSettings(path: string, text: string): Launch | undefined
   }
   const known = new Set([...FILE_KEYS].flatMap(([flag, key]) => [flag, key.split(":")[0]]));
   const keys = entriesOf(readDocuments(text)[0]).map(([key]) => key.toLowerCase().replaceAll("_", "-"));
-  // Many other files have a key such as `name`.
+  // Require at least half of the keys to be etcd's, because many other files have a key such as `name`.
   const isEtcds = keys.length > 0 && keys.filter((key) => known.has(key)).length * 2 >= keys.length;
   return isEtcds
     ? { ...launch, argv: ["--config-file", path], site: { ...HERE, embedded: new Map([[path, text]]) } }

@@ -24,7 +24,10 @@ export interface Unit {
   readonly findings: readonly Finding[];
 }
 
-/** Loads the unit that a unit file or a drop-in belongs to. A copy outside systemd's folders is read with its neighbours only. */
+/**
+ * Loads the unit that a unit file or a drop-in belongs to. For a copy outside systemd's folders, only the files next to
+ * it are read.
+ */
 export function loadUnitAt(given: string, text: string): Unit {
   const path = resolve(given);
   const isDropIn = dirname(path).endsWith(".service.d");
@@ -45,7 +48,11 @@ export function loadUnitAt(given: string, text: string): Unit {
   );
 }
 
-/** @param folders In order of precedence. @throws EnvironmentError file_unreadable */
+/**
+ * Loads a unit and its drop-ins by name.
+ * @param folders In order of precedence.
+ * @throws EnvironmentError file_unreadable
+ */
 export function loadUnit(name: string, folders: readonly string[], files: FileTree): Unit {
   const names = [name, name.replace(/@.*\./, "@.")];
   const main = names
@@ -110,7 +117,7 @@ function parse(
   return { directives, findings };
 }
 
-/** @throws RefusedError for a specifier whose value is unknown. */
+/** Expands specifiers such as `%n` and `%H`. @throws RefusedError for a specifier whose value is unknown. */
 export function expandSpecifiers({ name }: Unit, text: string): string {
   const stem = name.replace(/\.service$/, "");
   const [prefix, instance] = stem.split("@");

@@ -19,7 +19,10 @@ import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
 import { systemdWords } from "./words.ts";
 
-/** @throws RefusedError if the unit starts no member; EnvironmentError for a file that cannot be read. */
+/**
+ * Returns the member that a unit starts.
+ * @throws RefusedError if the unit starts no member; EnvironmentError for a file that cannot be read.
+ */
 export function launchOfUnit(unit: Unit, files: FileTree): Launch {
   const findings = [...unit.findings, ...judgeCommands(unit)];
   const environment = environmentOf(unit, files, findings);
@@ -65,7 +68,10 @@ const missing = ({ name }: Unit, path: string): Finding =>
     `create it, or correct the path with \`systemctl edit --full ${name}\``,
   );
 
-/** The packaged unit's own commands, which begin with `-+`, can neither fail the start nor change a setting. */
+/**
+ * Whether the unit has `ExecStartPre=` commands that matter. The packaged unit's own commands, which begin with `-+`,
+ * do not count: they can neither fail the start nor change a setting.
+ */
 function hasPreparation({ name, directives }: Unit): boolean {
   const commands = directives.get("ExecStartPre") ?? [];
   return commands.some((line) => name !== PACKAGED_UNIT_NAME || !line.startsWith("-+"));
@@ -110,7 +116,7 @@ function* judgeReferences(
   }
 }
 
-/** Files override `Environment=`, in whichever order the lines are written. */
+/** Collects the unit's variables. Environment files override `Environment=`, regardless of the order of the lines. */
 function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Environment {
   const variables = new Map<string, string>();
   // The unit for a cloud-config's drop-in comes with the image, and usually has no settings.
@@ -166,7 +172,10 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
   );
 }
 
-/** `$NAME` is expanded only as a whole word, and its value is split. `${NAME}` is expanded anywhere, and is not split. */
+/**
+ * Splits and expands a command line as systemd does. `$NAME` is expanded only as a whole word, and its value is split.
+ * `${NAME}` is expanded anywhere, and is not split.
+ */
 function commandOf(unit: Unit, line: string, environment: Environment): readonly string[] {
   const [prefixes = ""] = /^[-@:+!]*/.exec(line) ?? [];
   const all = systemdWords(line.slice(prefixes.length)).map((word) => expandSpecifiers(unit, word));

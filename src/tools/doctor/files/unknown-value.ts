@@ -1,6 +1,7 @@
 /**
- * Values that doctor cannot know, such as a Secret or the output of a command. A reader puts a marker in the value's
- * place. The marker carries its reason through every later substitution, until `withoutUnknown` finds it in a setting.
+ * Values that doctor cannot know, such as a Kubernetes Secret or the output of a command. A file's reader substitutes a
+ * marker for the value. The marker carries its reason through every later substitution, until `dropUnknownValues` finds
+ * it in a setting.
  */
 
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
@@ -8,13 +9,16 @@ import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { variableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
-/** The reason is in hex between private-use characters, so that no quoting or word splitting changes it. */
+/**
+ * Matches a marker. The reason is encoded in hex between private-use characters, so that no quoting or word splitting
+ * changes it.
+ */
 const MARKER = /\ue000([\da-f]*)\ue001/g;
 
 /** An environment has this key, with a marker, if an unknown source may set any variable. */
 export const ANY_VARIABLE = "*";
 
-/** @param reason A sentence without its period, such as "the variable A is not set". */
+/** Creates a marker. @param reason A sentence without its period, such as "the variable A is not set". */
 export const unknownValue = (reason: string): string =>
   `\ue000${Buffer.from(reason.replaceAll(MARKER, "…")).toString("hex")}\ue001`;
 
@@ -32,7 +36,10 @@ interface Settings {
   readonly environment: Environment;
 }
 
-/** Drops the flags and empties the variables that have unknown values. `reasons` covers those that are settings. */
+/**
+ * Drops the flags and empties the variables that have unknown values. `reasons` explains the unknown values that affect
+ * the member's settings.
+ */
 export function withoutUnknown({
   argv,
   joinArgv,

@@ -18,7 +18,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
 /** Marks the end of a word. No argument can contain it. */
 const BREAK = "\0";
 
-/** Source: systemd.syntax(7), "Quoting". @throws RefusedError for a quote that is not closed. */
+/**
+ * Splits a line as systemd does. Source: systemd.syntax(7), "Quoting".
+ * @throws RefusedError for a quote that is not closed.
+ */
 export function systemdWords(text: string): readonly string[] {
   return split(text, SYSTEMD_PART, (part) =>
     part.replaceAll(/\\(x[\da-f]{2}|.)/gis, (all, code: string) =>
@@ -27,7 +30,10 @@ export function systemdWords(text: string): readonly string[] {
   );
 }
 
-/** Expands `$NAME` and `${NAME}` only if `variables` is given. @throws RefusedError for a quote that is not closed. */
+/**
+ * Splits a line as a shell does. `$NAME` and `${NAME}` are expanded only if `variables` is given.
+ * @throws RefusedError for a quote that is not closed.
+ */
 export function shellWords(text: string, variables?: Environment): readonly string[] {
   return split(text, SHELL_PART, (part, quote) => {
     if (quote === "'") return part;

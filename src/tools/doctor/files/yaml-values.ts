@@ -3,7 +3,7 @@ import { parseAllDocuments } from "yaml";
 import { messageOf } from "#lib/errors.ts";
 import { notUnderstood } from "./launch.ts";
 
-/** @throws RefusedError for invalid YAML. */
+/** Parses all documents that are not empty. @throws RefusedError for invalid YAML. */
 export function readDocuments(text: string): readonly unknown[] {
   try {
     return parseAllDocuments(text, { merge: true, uniqueKeys: false, logLevel: "error" })
@@ -17,7 +17,7 @@ export function readDocuments(text: string): readonly unknown[] {
   }
 }
 
-/** Returns no entries for a value that is not a mapping. */
+/** Returns the entries of a mapping, or no entries for any other value. */
 export function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
   return typeof value === "object" && value !== null && !Array.isArray(value) ? Object.entries(value) : [];
 }
@@ -27,12 +27,12 @@ export function valueAt(value: unknown, ...path: readonly string[]): unknown {
   return path.reduce((inner, key) => new Map(entriesOf(inner)).get(key), value) ?? undefined;
 }
 
-/** Treats a single value as a list of one. */
+/** Returns the list at a path of keys. A single value is treated as a list of one. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   return [valueAt(value, ...path) ?? []].flat();
 }
 
-/** Returns an empty string for an absent value. */
+/** Returns the value at a path of keys as text, or an empty string if it is absent. */
 export function textAt(value: unknown, ...path: readonly string[]): string {
   const found = valueAt(value, ...path) ?? "";
   return typeof found === "string" ? found : JSON.stringify(found);

@@ -16,10 +16,13 @@ const USE_CERTIFICATE =
 const REACH_AGENTS =
   "start the members with `quorate join`; if it runs, open its --agent-port to this machine, or run doctor on a member";
 
-/** These rest on an old report or on closed ports. An agent that answers knows more. */
+/**
+ * Findings that are only inferred from an old report or from closed ports. They are dropped if an agent responds,
+ * because the agent has better information.
+ */
 const GUESSES: readonly FindingCode[] = ["majority_gone", "cannot_heal"];
 
-/** Doctor's own findings that say the same as one of the agents', with more detail. */
+/** For each finding of the agents, doctor's own findings that say the same in more detail. */
 const EQUIVALENTS: Partial<Record<StatusCode, readonly FindingCode[]>> = {
   "not-formed": ["token_incomplete", "founding_ended"],
   alarm: ["alarm_nospace", "alarm_corrupt"],
@@ -29,7 +32,10 @@ const EQUIVALENTS: Partial<Record<StatusCode, readonly FindingCode[]>> = {
   "no-leader": ["member_cut_off"],
 };
 
-/** @param sections Doctor's other sections about the same cluster. What both sides have found appears once. */
+/**
+ * Appends the agents' section. A problem that both doctor and the agents have found is reported once.
+ * @param sections Doctor's other sections about the same cluster.
+ */
 export function addAgentSection(
   sections: readonly ReportSection[],
   facts: AgentFacts,
@@ -54,7 +60,10 @@ export function addAgentSection(
   return [...others, { name: "agents", seen, findings }];
 }
 
-/** Silence proves nothing about the cluster, because a firewall may admit only its own machines. */
+/**
+ * Explains why no agent responded. That proves nothing about the cluster, because a firewall may admit only the
+ * cluster's own machines.
+ */
 function explainSilence({ failures }: MachineSurvey): Problem {
   const answers = [...failures].map(([address, { text }]) => `${address}: ${text}`);
   const isRejected = [...failures.values()].some(({ type }) => type === "certificate");

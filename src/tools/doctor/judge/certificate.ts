@@ -8,7 +8,7 @@ import { error, type Finding } from "../finding.ts";
 
 export interface CertificateInput {
   readonly shown: PresentedCertificate;
-  /** `infra1 (https://10.0.1.11:2380)` */
+  /** The server's name in the report, such as `infra1 (https://10.0.1.11:2380)`. */
   readonly label: string;
   /** The host for which the certificate must be valid. */
   readonly host: string;
@@ -18,7 +18,7 @@ export interface CertificateInput {
   readonly now: Date;
 }
 
-/** Reports an untrusted CA first. The codes begin with `certificate_`. */
+/** Returns the certificate's problems, with an untrusted CA first. Their codes begin with `certificate_`. */
 export function judgeCertificate(input: CertificateInput): readonly Finding[] {
   const { shown, label, host, usages, trustFlag, now } = input;
   const { certificate, refusal } = shown;

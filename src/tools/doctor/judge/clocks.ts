@@ -2,7 +2,7 @@
 import { error, type Finding } from "../finding.ts";
 
 export interface ClockSample {
-  /** `infra1 (http://10.0.1.11:2380)` */
+  /** The member's name in the report, such as `infra1 (http://10.0.1.11:2380)`. */
   readonly label: string;
   /** The member's clock minus this machine's. */
   readonly aheadMs: number;
@@ -10,13 +10,16 @@ export interface ClockSample {
   readonly uncertainMs: number;
 }
 
-/** etcd warns about a larger skew. */
+/** etcd warns about a skew above this limit. */
 const SKEW_MAX_MS = 1000;
 /** A reading with a larger margin of error is reported as a range. */
 const PRECISE_MS = 100;
 const FIX = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)";
 
-/** If several members agree with each other, this machine's clock gets the blame. */
+/**
+ * Reports clocks that differ from this machine's. If several members agree with each other, it reports this machine's
+ * clock as the wrong one.
+ */
 export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
   const [best] = wrong.toSorted((a, b) => a.uncertainMs - b.uncertainMs);

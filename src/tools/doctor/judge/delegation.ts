@@ -9,11 +9,17 @@ export interface DelegationFacts {
   readonly observed: Pick<ObservedZone, "name" | "parent" | "servers"> | undefined;
   /** Undefined if this machine's resolver returns the zone's SOA record. */
   readonly resolverFailure: string | undefined;
-  /** Whether each address answers with authority. `address` is empty if the name has no address. */
+  /**
+   * Whether each address gives an authoritative answer over UDP and TCP. `address` is empty if the name has no address.
+   */
   readonly servers: readonly { name: string; address: string; udp: boolean; tcp: boolean }[];
 }
 
-/** @param isPublic A private service's zone may be forwarded instead of delegated, or be unused. */
+/**
+ * Assesses a zone's delegation and name servers.
+ * @param isPublic Whether the service is public. A private service's zone needs no delegation, because it may be
+ * forwarded or unused.
+ */
 export function judgeDelegation(facts: DelegationFacts, isPublic: boolean): ReportSection {
   const { zone, observed, resolverFailure, servers } = facts;
   const parent = observed?.name === zone.name ? observed.parent : undefined;
@@ -64,7 +70,7 @@ function* judgePath(facts: DelegationFacts, parent: string | undefined): Generat
 function* judgeServers({ zone, servers }: DelegationFacts): Generator<Finding> {
   for (const server of servers) {
     const { name, address, udp, tcp } = server;
-    // This machine may lack IPv6, so a silent IPv6 address is no fault if the server answers at another one.
+    // This machine may lack IPv6, so do not report a silent IPv6 address if the same server answers at another address.
     const mayBeLocal =
       !udp && !tcp && address.includes(":") && servers.some((each) => each.name === name && each.udp);
     if ((udp && tcp) || mayBeLocal) continue;

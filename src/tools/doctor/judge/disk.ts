@@ -3,13 +3,16 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 
-/** The quantile of fsync times that is judged. Slower ones are attributed to other load on the machine. */
+/** The quantile of fsync times that is assessed. Slower syncs are attributed to other load on the machine. */
 const SYNC_QUANTILE = 0.9;
-/** The same ratio as for round trips, because a leader that waits for its disk sends its heartbeats late. */
+/**
+ * The election timeout should be at least this many fsync times. The ratio is the same as for round trips, because a
+ * leader that waits for its disk sends its heartbeats late.
+ */
 const SYNCS_PER_ELECTION = 10;
 const STEP_MS = 100;
 
-/** @param electionMs `--election-timeout` */
+/** Assesses a data directory and its disk. @param electionMs The value of `--election-timeout`. */
 export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
   const { dataDir, kind, syncMs } = facts;
   const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
@@ -59,7 +62,7 @@ function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
   }
 }
 
-/** A directory that the user names is expected to be a data directory. */
+/** Reports a directory that the user passed to doctor, but that is not a data directory. */
 export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Finding> {
   if (kind !== "other") return;
   yield error(

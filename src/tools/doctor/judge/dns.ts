@@ -54,7 +54,7 @@ const urlsOf = (answers: SrvAnswers): readonly string[] =>
     recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
   ).toSorted();
 
-/** @param self The examined member, if any. */
+/** Assesses a domain's SRV records and their zone. @param self The examined member, if any. */
 export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): ReportSection {
   const { answers, domain, addresses, zone } = facts;
   const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
@@ -139,7 +139,7 @@ function judgeMixture(facts: DnsFacts): readonly Finding[] {
 
 function* judgeTargets(records: readonly SrvRecord[], { addresses, reader }: DnsFacts): Generator<Finding> {
   for (const { target } of records) {
-    // Go rejects the whole answer because of one such name. quorate accepts it.
+    // Go's resolver rejects the whole answer if one target is an IP address. quorate accepts such targets.
     if (/^[\d.]+$|:/.test(target))
       yield (reader === "quorate" ? warning : error)(
         "target_is_address",

@@ -83,7 +83,8 @@ function judgeOwnCertificate(
   if (authorities === undefined || authorities.some((authority) => isSignedBy(certificate, authority)))
     return faults;
   const trusted = side === "peer" ? "--peer-trusted-ca-file" : "--trusted-ca-file";
-  // Clients may have another authority than the server, but peers verify each other.
+  // This is only an error for peers, which verify each other. Client certificates may come from a different CA than the
+  // server's certificate.
   return [
     (side === "peer" ? error : warning)(
       "certificate_authority",

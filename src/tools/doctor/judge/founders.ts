@@ -9,7 +9,10 @@ import { error, type Finding, moveAway, unchecked } from "../finding.ts";
 import { hostOf, listedMembers, reachOf } from "../hosts.ts";
 import { listedClusterId, usesDiscovery } from "../try/bootstrap.ts";
 
-/** The usual cause is a package that started a single member before the member was configured. */
+/**
+ * Reports data from a single-member cluster if the settings describe a larger cluster. The usual cause is a package
+ * that started etcd before it was configured.
+ */
 export function* judgeOldData(
   config: NodeConfig,
   { dataDir, members }: DiskFacts,
@@ -34,7 +37,7 @@ export function* judgeNetwork(config: NodeConfig, { network, hosts }: LaunchSite
   const listed = listedMembers(config.initialCluster);
   if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;
   const urls = [...config.advertisePeerUrls, ...listed.flatMap((each) => each.urls)];
-  // `judgeReach` reports a list that mixes such URLs with usable ones.
+  // If only some URLs are unreachable, `assessReach` reports them.
   if (urls.every((url) => reachOf(url) !== "network"))
     yield error(
       "address_unreachable",
@@ -51,7 +54,10 @@ export function* judgeNetwork(config: NodeConfig, { network, hosts }: LaunchSite
   }
 }
 
-/** @param earlier The members before this one in the report, so that each conflict is reported once. */
+/**
+ * Reports settings that conflict with those of other members of the same cluster.
+ * @param earlier The members before this one in the report, so that each conflict is reported once.
+ */
 export function* judgeAgreement(config: NodeConfig, earlier: readonly NodeConfig[]): Generator<Finding> {
   const urlsOf = ({ initialCluster }: NodeConfig): readonly string[] =>
     listedMembers(initialCluster).flatMap(({ urls }) => urls);
@@ -82,7 +88,10 @@ export function* judgeAgreement(config: NodeConfig, earlier: readonly NodeConfig
   );
 }
 
-/** etcd sends peer traffic through the proxy in its environment, while doctor and quorate connect directly. */
+/**
+ * Reports a proxy that doctor's checks would miss. etcd sends peer traffic through the proxy in its environment, while
+ * doctor and quorate connect directly.
+ */
 export function* judgeProxy(config: NodeConfig, { program, environment }: Launch): Generator<Finding> {
   const others = listedMembers(config.initialCluster)
     .filter(({ name }) => name !== config.name)

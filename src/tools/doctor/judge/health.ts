@@ -22,7 +22,10 @@ export interface HealthInput extends HealthFacts {
 
 /** A database above this fraction of its quota is reported, because writes will soon be rejected. */
 const QUOTA_PART_MAX = 0.8;
-/** The first election is not counted. etcd's own alert fires at four changes in 15 minutes. */
+/**
+ * Fewer leader changes than this are not reported, and the first election does not count. etcd's own alert fires at
+ * four changes in 15 minutes.
+ */
 const LEADER_CHANGES_MIN = 4;
 const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
@@ -43,9 +46,10 @@ export function judgeHealth(input: HealthInput): ReportSection {
     );
   const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
   const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
-  // With authentication enabled, etcd may refuse to list its members.
+  // Fall back to the ID, because etcd may reject the request for its member list if authentication is enabled.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
-  // A leader stays in office for one election timeout after it has lost its quorum.
+  // Having a leader does not prove a quorum: a leader only steps down one election timeout after it has lost its
+  // quorum.
   const absent = voters.filter(
     (voter) =>
       voter.clientUrls.length === 0 ||
@@ -170,7 +174,7 @@ function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
   );
 }
 
-/** A member lags if it has still not applied the entries that the others had at the first request. */
+/** Reports a member that has still not applied the entries that the others had at the first request. */
 function* judgeProgress(
   { status, laterIndex }: Answered,
   answered: readonly Answered[],
@@ -213,7 +217,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
   });
 }
 
-/** Compaction frees old revisions, but the files shrink only with defragmentation. */
+/** Advises both steps: compaction frees old revisions, but the files shrink only with defragmentation. */
 function freeSpaceAdvice(answered: readonly Answered[]): string {
   const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
   return `run \`etcdctl compact ${revision}\` and \`etcdctl defrag --cluster\``;
@@ -233,7 +237,8 @@ function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<F
 }
 
 function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generator<Finding> {
-  // An agent moves the leadership before it defragments the leader, and that is no sign of trouble.
+  // Discount one leader change for each defragmentation, because an agent transfers the leadership before it
+  // defragments the leader.
   const planned = answered.reduce(
     (sum, { metrics }) => sum + (metrics.get("etcd_disk_backend_defrag_duration_seconds_count") ?? 0),
     0,

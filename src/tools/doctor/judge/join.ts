@@ -20,7 +20,7 @@ export function* judgeJoin(facts: Pick<HealthFacts, "members" | "joinRecord">): 
   if (step === undefined) return;
   const what = `the joining machine ${record.name} is at step ${STEPS[step]}`;
   const fix = `wait, or read the log of ${record.name}; if that machine is gone, boot another with the same command`;
-  // The record of an early step remains if the machine turns out not to be needed.
+  // An early step is only a warning, because its record stays behind if the machine turns out not to be needed.
   yield step === "remove" || step === "add"
     ? warning(
         "join_unfinished",
@@ -30,7 +30,10 @@ export function* judgeJoin(facts: Pick<HealthFacts, "members" | "joinRecord">): 
     : error("join_unfinished", what, fix);
 }
 
-/** Returns the member that a joining machine has added. Before that, its URL may still be the dead member's. */
+/**
+ * Returns the member that a joining machine has added. During the `remove` step there is none, even though the dead
+ * member may have the same URL.
+ */
 export function joiningMember({
   members,
   joinRecord: record,
@@ -39,7 +42,10 @@ export function joiningMember({
   return members.find((member) => sharesUrl(member, record));
 }
 
-/** The record is written before each change, so the member list may be ahead of it. */
+/**
+ * Returns the current step. It looks at the member too, because the record is written before each change and the member
+ * list may be ahead of it.
+ */
 function stepOf({ step }: JoinRecord, member: Member | undefined): keyof typeof STEPS | undefined {
   if (member === undefined) return step === "remove" || step === "add" ? step : undefined;
   if (member.name === "") return "start";

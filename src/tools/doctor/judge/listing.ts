@@ -7,7 +7,10 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";
 
 export interface Listing {
-  /** Lower-case hex, like the members' IDs. Neither is known for declared members, or at another kind of service. */
+  /**
+   * In lower-case hex, like the members' IDs. The IDs are unknown if the members were declared, or if the service is
+   * not quorate's.
+   */
   readonly clusterId: string | undefined;
   readonly members: readonly ListedMember[];
   /** The wanted number of voting members. Only a signed report has one. */
@@ -24,7 +27,7 @@ export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$QUORATE_JOIN_URL" -
 const ADOPT =
   "an open token and its DNS records keep the founders; for a token that follows the cluster, run `quorate adopt --endpoints CLIENT_URL`";
 
-/** @param answering The peer URLs that answer. */
+/** Reports how the token differs from the running cluster. @param answering The peer URLs that respond. */
 export function* judgeListing(
   listing: Listing,
   cluster: { readonly clusterId: bigint; readonly members: readonly Member[] },
@@ -80,7 +83,7 @@ function* differences(
   for (const member of added) yield `${member.isLearner ? "learner " : ""}${labelOf(member)} was added`;
 }
 
-/** Reports leave out Unix sockets. */
+/** Formats URLs for comparison. Unix sockets are left out, because reports do not list them. */
 const tcp = (urls: readonly string[]): string =>
   urls
     .filter((url) => url.startsWith("http"))

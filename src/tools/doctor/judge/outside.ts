@@ -1,4 +1,4 @@
-/** Judges a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
+/** Assesses a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
 
 import { excerpt } from "#client/http/excerpt.ts";
 import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
@@ -26,12 +26,15 @@ export interface OutsideFacts {
   readonly metrics: Reply;
   /** The error text if the gRPC call failed. */
   readonly grpcFailure: string | undefined;
-  /** The responses on port 80 to an unknown ACME challenge and to `/health`. Only a public service is asked. */
+  /**
+   * The responses on port 80 to an unknown ACME challenge and to `/health`. They are requested only from a public
+   * service.
+   */
   readonly challenge: Reply;
   readonly plainHealth: Reply;
 }
 
-/** Part of a public service's refusal on port 80. */
+/** Part of the message with which a public service rejects requests on port 80. */
 export const NEEDS_HTTPS = "plain HTTP would expose your token";
 
 const LOG = "`journalctl -u quorate-discovery`";
@@ -82,7 +85,8 @@ function connectionFailure(connection: ProbeFailure, { url, host, addresses }: O
   }[connection.type];
   if (connection.type === "unknownHost") return error("service_nameless", `${host} does not resolve`, fix);
   const server = `${url} (${addresses.join(", ")})`;
-  // A service without a certificate ends the handshake just like one that requires a client's.
+  // Keep the message general: a service that has no certificate yet ends the handshake in the same way as a service
+  // that requires a client certificate.
   const what =
     connection.type === "wantsCertificate"
       ? `the TLS handshake with ${server} failed`
@@ -151,7 +155,7 @@ function* judgeApi({ url, host, health, about, grpcFailure }: OutsideFacts): Gen
 function* judgeExposure(facts: OutsideFacts): Generator<Finding> {
   const { url, host, addresses, about, metrics, challenge, plainHealth } = facts;
   if (about?.public !== true) return;
-  // The service gives its metrics to its own machine.
+  // Skip loopback addresses, because the service always serves its metrics to its own machine.
   if (metrics?.status === 200 && metrics.body.includes("# TYPE ") && !addresses.some(isLoopback))
     yield warning(
       "metrics_public",

@@ -16,7 +16,7 @@ export interface PeersInput {
   readonly peers: readonly PeerFacts[];
   /** The IDs in the examined member's log, if it has one. */
   readonly identity: Metadata | undefined;
-  /** True while founding members are missing. The others wait and do not respond until then. */
+  /** True while founding members are missing. The members that have started wait for them, and do not respond yet. */
   readonly isIncomplete: boolean;
   /** With DNS bootstrap and no trusted CA file, etcd requires certificates to be valid for this domain. */
   readonly srvDomain: string | undefined;
@@ -63,7 +63,10 @@ export function judgePeers(input: PeersInput): ReportSection {
 const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
   connection.type === "connected" && answer === undefined;
 
-/** etcd numbers the members that it finds in DNS until they have published their names. */
+/**
+ * Names a peer in the report. A numeric name is left out, because etcd numbers the members that it finds in DNS until
+ * they have published their names.
+ */
 const nameOf = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
 
 const versionsOf = (answered: readonly Answered[]): string =>
@@ -168,7 +171,7 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
   ];
 }
 
-/** etcd supports a difference of one minor version, for upgrades. */
+/** Reports members that are more than one minor version apart. etcd supports a difference of one, for upgrades. */
 export function* judgeVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
   const minors = members
     .flatMap(({ label, version: text }) => {

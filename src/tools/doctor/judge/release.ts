@@ -12,7 +12,10 @@ const ADDED_IN_36 = /^(?:feature-gates|log-format|max-learners)$/;
 const REMOVED_IN_36 = /^(?:enable-v2$|proxy)/;
 const REMOVED_IN_37 = /^(?:discovery-proxy$|experimental-)/;
 
-/** @param findRelease Reads a large file, so it is called only if a setting depends on the release. */
+/**
+ * Reports settings that are too new or too old for the member's etcd.
+ * @param findRelease Reads a large file, so it is called only if a setting depends on the release.
+ */
 export function* judgeRelease(
   launch: Launch,
   discovery: string,
@@ -22,7 +25,8 @@ export function* judgeRelease(
   const dependent = [...settings].filter(([flag]) => isAdded(flag) || isRemoved(flag, "3.7"));
   if (discovery === "" && dependent.length === 0) return;
   const release = findRelease();
-  // A file of settings does not name its program. The installed etcd is only the likely one.
+  // A file of settings does not name its program. The installed etcd is only a guess then, so report warnings instead
+  // of errors.
   const report = launch.program === undefined ? warning : error;
   if (discovery !== "" && isAtLeast(release, "3.7"))
     yield report(

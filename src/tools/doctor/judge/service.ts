@@ -11,14 +11,17 @@ export interface ServiceFacts {
   /** The reason why the service rejects new tokens, if it does. */
   readonly fullness?: string | undefined;
   readonly label?: string;
-  /** With the IDs under which they registered. Undefined unless all have. */
+  /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */
   readonly founders?: Listing | undefined;
   readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
 }
 
-/** @param isWaiting True while the token is incomplete. Later refusals affect only the rejected machine. */
+/**
+ * Reports the service's health and the registrations that it rejected.
+ * @param isWaiting True while the token is incomplete. After that, a rejection affects only the rejected machine.
+ */
 export function* judgeService(
   { healthUrl, state, reason, fullness, refusals }: ServiceFacts,
   isWaiting: boolean,
@@ -41,7 +44,8 @@ export function* judgeService(
       `the health of the discovery service is unknown: ${reason}`,
       `run \`curl ${healthUrl}\``,
     );
-  // A member that is restarted in a loop is rejected many times for one reason.
+  // Keep only the latest refusal of each member, because a member that restarts in a loop is rejected many times for
+  // the same reason.
   const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
   const latest = new Map(sorted.map((each) => [`${each.name} ${each.address}`, each]));
   for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {

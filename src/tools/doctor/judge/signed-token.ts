@@ -58,7 +58,10 @@ export function judgeSignedToken(
   return { name: "token", seen, findings: [...clock, ...announced, ...findings] };
 }
 
-/** These need neither the secret nor a route to the agents. They have the codes that the agents' own answers would give. */
+/**
+ * Reports the problems that machines have announced at the service. Reading them needs neither the secret nor a route
+ * to the agents. The findings have the same codes as if the agents had been queried.
+ */
 function judgeAnnouncements({ announcements = [], report }: VerifiedState, now: number): readonly Finding[] {
   const live = announcements.filter((each) => isLive(each, now));
   const relevant = report ? dropCutOff(live, report, judgeHealth(report, now, now)) : live;
@@ -67,7 +70,10 @@ function judgeAnnouncements({ announcements = [], report }: VerifiedState, now: 
   );
 }
 
-/** Names the way out if most members are gone. @param peers One for each peer URL, without a stopped examined member. */
+/**
+ * Advises how to recover if most members are unreachable.
+ * @param peers One entry for each peer URL. The examined member is left out if it is stopped.
+ */
 export function judgeMajority(
   peers: readonly { readonly connection: { readonly type: string } }[],
   hasReported: boolean,
@@ -114,10 +120,10 @@ function judgeState(
       checkedAt === undefined
         ? ""
         : `, checked ${formatDuration(Math.round((now - checkedAt) / 1000) * 1000)} ago`;
-    // Other checks cover a vacancy, and an adopted cluster whose members do not report yet.
+    // Skip what other checks cover: a vacancy, and an adopted cluster whose members do not report yet.
     const current = problems
       .slice(0, state === "silent" ? 1 : undefined)
-      // Without a quorum, a new machine cannot replace a member.
+      // Without a quorum, skip the advice for a single member, because a new machine could not replace it.
       .filter(({ kind }) => kind !== "member" || report.health?.hasQuorum !== false)
       .flatMap(({ kind, text }) => (kind === "vacancy" || checkedAt === undefined ? [] : [{ kind, text }]));
     const fault = report.health?.healingFault;
@@ -155,7 +161,8 @@ function judgeState(
   const { size, foundUntil } = descriptor;
   const missing = size - registrations.length;
   const values = registrations.map(({ name, peerUrls }) => memberValue(name, peerUrls));
-  // A newer registration replaces a member's own, and the token's spelling does not matter.
+  // Reuse the checks for open tokens, except for two that do not apply: with a signed token, a member may register
+  // again, and the token's spelling does not matter.
   const { seen, findings } = judgeToken(
     "",
     { type: "found", size: `${size}`, values, service: service && { ...service, otherSpelling: [] } },

@@ -24,7 +24,10 @@ export type TokenFacts =
       /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
       readonly values: readonly string[];
       readonly service?: ServiceFacts | undefined;
-      /** Doctor needed its own CA, and cannot see all the CAs of the member. */
+      /**
+       * True if the token could only be read with doctor's own CA, and doctor cannot see all the CAs that the member
+       * trusts.
+       */
       readonly isTrustUnknown?: boolean;
     };
 
@@ -60,7 +63,9 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>
 };
 
 export interface ExaminedMember extends AdvertisedMember {
-  /** True if an existing registration is the member's own: it has a log, or was stopped before it wrote one. */
+  /**
+   * True if the member may find its own registration in the token: it has a log, or was stopped before it wrote one.
+   */
   readonly mayReturn: boolean;
 }
 
@@ -78,7 +83,11 @@ const USE_JOIN =
   "to replace a dead member, get a join URL with `quorate adopt` and start with `quorate join` (see `quorate docs cluster/replace`)";
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
-/** @param url Shown if the token cannot be read. @param self The examined member, if any. */
+/**
+ * Assesses an open token.
+ * @param url Shown if the token cannot be read.
+ * @param self The examined member, if any.
+ */
 export function judgeToken(
   url: string,
   facts: TokenFacts,
@@ -199,7 +208,10 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
   );
 }
 
-/** Builds the member list as each member does. A malformed value, or a duplicate name or URL, keeps all from starting. */
+/**
+ * Builds the member list as each member does. A malformed value, or a duplicate name or URL, keeps every member from
+ * starting.
+ */
 function* judgeRegistrations(values: readonly string[]): Generator<Finding> {
   try {
     initialCluster(values, "");

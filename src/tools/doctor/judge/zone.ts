@@ -11,9 +11,9 @@ export interface DnsView {
 
 export interface NameServer extends DnsView {
   readonly name: string;
-  /** Empty if the name has none. */
+  /** Empty if the name has no address. */
   readonly address: string;
-  /** Undefined if the server answers with authority. */
+  /** Undefined if the server gives an authoritative answer. */
   readonly problem:
     | "has no address"
     | "does not answer"
@@ -46,14 +46,17 @@ export function describeZone({ name, parent, servers }: ObservedZone): string {
   return `zone ${name}, ${parent === undefined ? "no delegation found" : `delegated by ${parent}`}, authoritative servers: ${listOf(good.map(nameOf))}`;
 }
 
-/** @param zone Undefined if no name servers are known. */
+/**
+ * Reports name servers that fail or disagree, and a resolver that differs from them.
+ * @param zone Undefined if no name servers are known.
+ */
 export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverView): Generator<Finding> {
   const { domain, srvName, urls } = resolver;
   const dig = (server?: NameServer): string =>
     `\`dig +norecurse @${server?.address || "SERVER"} ${srvName} SRV\``;
   const servers = zone?.servers ?? [];
   const good = servers.filter(({ problem }) => problem === undefined);
-  // This machine may lack IPv6, so a silent address is no fault if the server answers at another one.
+  // This machine may lack IPv6, so do not report a silent address if the same server answers at another address.
   const bad = servers.filter(
     ({ name, problem }) =>
       problem !== undefined && (problem !== "does not answer" || good.every((each) => each.name !== name)),

@@ -8,7 +8,10 @@ import { isInside, type SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { TLS_FILES } from "./files.ts";
 
-/** Runs `id` and `setpriv`. Without root, the result for another user is `unchecked`. */
+/**
+ * Tests the permissions by running `id` and `setpriv`. Unless doctor runs as root, the result for another user is
+ * `unchecked`.
+ */
 export function* tryAccount(
   config: NodeConfig,
   { user, groups, managed, writable }: SystemAccount,

@@ -40,7 +40,7 @@ export function listedClusterId({ initialCluster, initialClusterToken }: NodeCon
 export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
   discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
 
-/** Returns at most one finding, because a start ends at its first error. */
+/** Validates the bootstrap settings. Returns at most one finding, because a start ends at its first error. */
 export function tryFirstStart(
   config: NodeConfig,
   site: LaunchSite,
@@ -57,7 +57,7 @@ export function tryFirstStart(
   });
 }
 
-/** Compares a member that has no data with the running cluster that it would meet. */
+/** Compares a member that has no data with the running cluster that it would join. */
 export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promise<readonly Finding[]> {
   const { name, initialCluster, initialClusterToken, initialClusterState } = config;
   const urls = usesDiscovery(config)
@@ -110,7 +110,10 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
   ];
 }
 
-/** Names of another network cannot be resolved here. Such a name is assumed to match, so that only scheme and port can differ. */
+/**
+ * Returns a resolver for the member's network. Names in another network cannot be resolved here, so they are assumed to
+ * match, and only scheme and port can differ.
+ */
 function resolverFor({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
   if (network === "local") return systemResolver;
   const isKnown = urls

@@ -47,7 +47,7 @@ export function* tryDatabase(
         "start `quorate node`, or migrate back to etcd (see `quorate docs cluster/migrate back-to-etcd`)",
       );
   } catch (failure) {
-    // An error of the system, such as a missing permission, says nothing about the contents.
+    // A system error, such as a missing permission, does not mean that the database is damaged.
     const isUnread = failure instanceof Error && "syscall" in failure;
     const fix = isUnread ? "check the file's owner and mode, and run doctor as the member's user" : REPLACE;
     yield error("database_unusable", `cannot use ${path}: ${messageOf(failure)}`, fix);
@@ -62,7 +62,7 @@ function* tryLog(paths: DataPaths, program: Launch["program"], newestVersion: st
     checkEtcdData(paths, snapshot, contents.entries, newestVersion);
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
-    // A newer etcd reads its own data.
+    // Data that is too new for quorate is no problem for etcd, which can read its own data.
     if (code !== "version_too_low" || program === "quorate")
       yield error(code, message, "back up the data directory, then follow the advice in the message");
   }

@@ -11,7 +11,7 @@ import { type InspectedSettings, readNode } from "../read-node.ts";
 import { toLocalCommand } from "./joiner.ts";
 import { tryMemberSecret } from "./secret.ts";
 
-/** Writes nothing. Without a join URL, the settings stay as they are. */
+/** Applies the agent's defaults without writing anything. Without a join URL, the settings stay as they are. */
 export async function tryDefaults(
   given: InspectedSettings,
 ): Promise<InspectedSettings & { readonly key?: TokenKey | undefined }> {

@@ -35,7 +35,7 @@ export interface OwnCertificate {
 }
 
 export interface OpenedFiles {
-  /** How the member connects. A side whose files cannot be used connects without them. */
+  /** The TLS settings that the member connects with. If a side's files are unusable, doctor connects without them. */
   readonly tls: Readonly<Record<"client" | "peer", ClientTls>>;
   readonly certificates: readonly OwnCertificate[];
   readonly findings: readonly Finding[];
@@ -65,7 +65,10 @@ interface DerivedSides {
   readonly key?: TokenKey | undefined;
 }
 
-/** @param given The settings with the member's own paths. */
+/**
+ * Opens the client and the peer TLS files, and reports those that are unusable.
+ * @param given The settings with the member's own paths.
+ */
 export async function tryFiles(
   given: NodeConfig,
   site: LaunchSite,
@@ -85,7 +88,7 @@ export async function tryFiles(
     );
     if (derived[side])
       return derived.key === undefined ? openTlsFiles(NO_TLS) : deriveClientTls(derived.key, `${side} CA`);
-    // Opening this side would write a certificate.
+    // Do not open a side with auto TLS, because that would write a certificate.
     if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_TLS, true);
     const hidden = TLS_FILES.map((key) => flags[key]).filter(
       (path) => path !== "" && site.localPath(path) === undefined,

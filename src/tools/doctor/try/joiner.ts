@@ -1,4 +1,4 @@
-/** Makes the dry run of `quorate join`, with the member's own credentials. */
+/** Performs a dry run of `quorate join`, with the member's own credentials. */
 
 import { explainJoin } from "#agent/explain-join.ts";
 import type { Explanation } from "#agent/explain-start.ts";

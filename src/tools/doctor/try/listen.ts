@@ -40,7 +40,8 @@ export async function tryListen(
   }
   const failures = await bindAll(listeners);
   const processes = listProcesses(disk?.dataDir);
-  // A proxy, and a node that waits for its token, keep no file open.
+  // A proxy keeps no data file open, and neither does a node that waits for its token, so these are recognized by their
+  // program.
   const isMember = (each: Process): boolean =>
     each.holdsData ||
     (isRegistered && each.isQuorateNode) ||
@@ -130,7 +131,10 @@ interface BindFailure {
   readonly message: string;
 }
 
-/** Holds all addresses together, because they may conflict. It never shares a port, which would take connections from a member. */
+/**
+ * Binds all addresses at the same time, because they may conflict with each other. It never shares a port, because that
+ * would take connections away from a running member.
+ */
 async function bindAll(listeners: readonly Listener[]): Promise<readonly BindFailure[]> {
   const servers: Server[] = [];
   const failures: BindFailure[] = [];

@@ -1,4 +1,4 @@
-/** Reads a join URL. No finding quotes it. */
+/** Reads a join URL. Findings never quote it, because it contains the secret. */
 
 import { accessSync, constants } from "node:fs";
 import type { TokenSettings } from "#agent/member/agent-settings.ts";
@@ -11,14 +11,17 @@ import { errorFrom, type Finding, unchecked } from "../finding.ts";
 import { expectedFailure } from "../node-messages.ts";
 
 export interface TriedSecret {
-  /** The token's page. Empty without a key. */
+  /** The URL of the token's page. Empty if there is no key. */
   readonly url: string;
   /** Absent if the join URL is damaged or unreadable. */
   readonly key?: TokenKey | undefined;
   readonly findings: readonly Finding[];
 }
 
-/** @param previous The join URL that is being replaced. */
+/**
+ * Reads and parses a join URL, and turns an error into a finding.
+ * @param previous The join URL that is being replaced.
+ */
 export function trySecret(readText: () => string, previous: string | undefined): TriedSecret {
   try {
     return { ...requireJoinUrl(readText(), previous), findings: [] };
@@ -27,7 +30,10 @@ export function trySecret(readText: () => string, previous: string | undefined):
   }
 }
 
-/** The settings have the member's own paths. */
+/**
+ * Reads a member's join URL from its settings or its secret file. The settings have the member's own paths, not yet
+ * translated to this machine's.
+ */
 export function tryMemberSecret(
   { joinUrl, previousJoinUrl, secretFile }: TokenSettings,
   { site }: Launch,
@@ -43,7 +49,10 @@ export function tryMemberSecret(
   };
 }
 
-/** The member may run as another user, and systemd provides credentials only while a unit runs. */
+/**
+ * Whether a file may be readable for the member although it is not for doctor. The member may run as another user, and
+ * systemd provides credentials only while a unit runs.
+ */
 function isHidden(path: string): boolean {
   try {
     accessSync(path, constants.R_OK);

@@ -1,4 +1,7 @@
-/** Peers match a wildcard in a certificate only against the reverse DNS name of the address that connects. */
+/**
+ * Checks a peer certificate that names its member only through a wildcard. Peers match a wildcard only against the
+ * reverse DNS name of the connecting address.
+ */
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { alternativeNames } from "#wire/pki/host-name.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";

@@ -4,7 +4,9 @@ import { plural } from "#lib/plural.ts";
 import { HEALING_SIZE_MIN } from "../plan.ts";
 
 /**
- * @param counts For each other machine, the number of voters that it lists, or undefined if it does not serve as a voter.
+ * Checks that the other machines would still have a quorum without this one.
+ * @param counts For each other machine, the number of voters that it lists, or undefined if it does not serve as a
+ * voter.
  * @throws RefusedError wrong_state
  */
 export function checkSurvivors(name: string, counts: readonly (number | undefined)[]): void {

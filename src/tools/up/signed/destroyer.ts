@@ -11,7 +11,7 @@ import type { SignedAccess } from "./signed-access.ts";
 
 type Note = (line: string) => void;
 
-/** Each poll parses the log, so it is slower than those of the supervisor. */
+/** Longer than the supervisor's poll interval, because each poll parses the log. */
 const POLL_MS = 200;
 
 export class Destroyer {
@@ -27,8 +27,9 @@ export class Destroyer {
   }
 
   /**
-   * Resolves when the replacement votes. It has the same name and ports, so that clients keep their endpoints.
-   * @param given A machine's name, or `leader`. @returns the machine's name.
+   * Replaces a machine, and resolves to its name once the replacement is a voter. The replacement has the same name and
+   * ports, so that clients keep their endpoints.
+   * @param given A machine's name, or `leader`.
    * @throws RefusedError if nothing was destroyed; EnvironmentError cannot_form, folder, timeout.
    */
   async destroy(given: string, note?: Note): Promise<string> {

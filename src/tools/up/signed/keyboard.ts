@@ -19,8 +19,9 @@ export class Keyboard {
   }
 
   /**
-   * Takes the terminal if this process is in its foreground. A background job that tried would be stopped. Call it
-   * regularly, because a job is not told when it comes to the foreground. @returns whether keys are being read.
+   * Starts reading keys if this process is in the terminal's foreground, and returns whether keys are being read. A
+   * background job that tried would be stopped. Call this regularly, because a job is not told when it comes to the
+   * foreground.
    */
   listen(): boolean {
     if (!this.#isListening && isatty(0) && isForeground()) {
@@ -45,12 +46,12 @@ export class Keyboard {
       process.kill(0, signal);
       return;
     }
-    // Pasted text and the sequences of function keys arrive in one piece, and are no commands.
+    // Ignore pasted text and the escape sequences of function keys, which arrive as several characters at once.
     if (text.length === 1) this.#onKey(text);
   };
 }
 
-/** A terminal that has closed also sends SIGHUP, which ends the process. */
+/** Ignores the error from a closed terminal, because the terminal also sends SIGHUP, which ends the process. */
 function ignoreHangUp(): void {}
 
 function isForeground(): boolean {

@@ -25,7 +25,11 @@ export class SignedAccess extends CertificateAccess implements ClusterAccess {
     return this.#joinUrl;
   }
 
-  /** Also writes the files for clients, at every start, because the folder may have moved. @throws EnvironmentError folder */
+  /**
+   * Creates the signed token unless the plan has one. It also rewrites the files for clients at every start, because
+   * the folder may have moved.
+   * @throws EnvironmentError folder
+   */
   async openToken(plan: Plan): Promise<string> {
     const folder = this.#folder;
     if (plan.discoveryUrl === "") {
