@@ -36,7 +36,9 @@ export function nodeHelpGroups(): FlagGroups {
         flag.successor !== undefined ||
         flag.support === "refused" ||
         flag.note?.startsWith("deprecated") === true;
-      const group = isIdle ? idle : (groups[TO_START.has(name) ? FIRST : title] ??= {});
+      const section = TO_START.has(name) ? FIRST : title;
+      const group = isIdle ? idle : (groups[section] ?? {});
+      if (!isIdle) groups[section] = group;
       group[name] = { ...flag, help: fullHelp(flag), isHidden: isIdle || isOld };
     }
   const all: [string, FlagTable][] = Object.entries({ ...groups, [LAST]: idle });

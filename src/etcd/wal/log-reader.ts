@@ -84,7 +84,7 @@ export function* readRecords(
           torn = true;
           break;
         }
-        ({ crc } = record);
+        crc = record.crc;
         reader.accept(frame);
         yield { ...record, path: reader.path, offset: frame.offset };
       }

@@ -40,12 +40,14 @@ export class Session implements Invocation {
   async clientOptions(): Promise<ClientOptions> {
     formatNamed(this.values.writeOut);
     const { clientOptions } = await import("./connection/client-options.ts");
-    return (this.#options ??= clientOptions(this));
+    this.#options ??= clientOptions(this);
+    return this.#options;
   }
 
   /** Returns the shared client for all endpoints, already logged in. @throws CtlError */
   client(): Promise<GrpcClient> {
-    return (this.#client ??= this.open());
+    this.#client ??= this.open();
+    return this.#client;
   }
 
   /** Opens another client, which is closed with the session. @throws CtlError */

@@ -269,21 +269,26 @@ function judgeIdentity(
 
 /** Reports why there is no peer to query, unless the member is simply alone. */
 function withoutPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
-  const finding =
-    isNew && config?.initialClusterState === "existing"
-      ? error(
-          "cluster_unreachable",
-          "--initial-cluster-state is existing, but there is no other member to join",
-          "use the --initial-cluster value from `etcdctl member add`, or set --initial-cluster-state=new",
-        )
-      : disk?.identity !== undefined && disk.members === undefined
-        ? unchecked(
-            "peers_unknown",
-            "the other members are not listed in the settings or the write-ahead log",
-            "start the member, and run doctor again",
-          )
-        : undefined;
-  return finding === undefined ? [] : [{ name: "peers", seen: "none known", findings: [finding] }];
+  const report = (finding: Finding): readonly ReportSection[] => [
+    { name: "peers", seen: "none known", findings: [finding] },
+  ];
+  if (isNew && config?.initialClusterState === "existing")
+    return report(
+      error(
+        "cluster_unreachable",
+        "--initial-cluster-state is existing, but there is no other member to join",
+        "use the --initial-cluster value from `etcdctl member add`, or set --initial-cluster-state=new",
+      ),
+    );
+  if (disk?.identity !== undefined && disk.members === undefined)
+    return report(
+      unchecked(
+        "peers_unknown",
+        "the other members are not listed in the settings or the write-ahead log",
+        "start the member, and run doctor again",
+      ),
+    );
+  return [];
 }
 
 /** Returns the URLs of the examined member, which the settings and the log may spell differently. */

@@ -196,12 +196,9 @@ async function diagnoseListeners(
     };
   }
   const { pid, findings } = await tryListen(config, state);
-  const seen =
-    pid !== undefined
-      ? `the member is running as process ${pid}`
-      : findings.length > 0
-        ? ""
-        : "the member is not running, and its ports are free";
+  let seen = "";
+  if (pid !== undefined) seen = `the member is running as process ${pid}`;
+  else if (findings.length === 0) seen = "the member is not running, and its ports are free";
   const isStopped = pid === undefined && findings.every(({ severity }) => severity !== "unchecked");
   return { section: { name: "listen", seen, findings: [...findings, ...advertised] }, isStopped };
 }

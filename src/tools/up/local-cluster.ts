@@ -336,7 +336,9 @@ function registrationNotes(plan: Plan, note: (line: string) => void): () => Prom
   let noted = 0;
   return async () => {
     const status = noted < plan.size ? await probeToken(plan.discoveryUrl) : undefined;
-    for (const { name } of status?.members.slice(noted, plan.size) ?? [])
-      note(`${name} ${verb} (${++noted} of ${plan.size})`);
+    for (const { name } of status?.members.slice(noted, plan.size) ?? []) {
+      noted += 1;
+      note(`${name} ${verb} (${noted} of ${plan.size})`);
+    }
   };
 }

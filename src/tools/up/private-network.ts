@@ -70,7 +70,9 @@ function startRelay(
 ): Promise<number> {
   const child = reaper.spawn(command, ["ignore", "pipe", "pipe"], ENVIRONMENT);
   let errors = "";
-  child.stderr?.setEncoding("utf8").on("data", (text: string) => (errors += text));
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+    errors += text;
+  });
   return new Promise((ready, failed) => {
     child.stdout?.once("data", () => {
       for (const each of [child, child.stdout as Socket, child.stderr as Socket]) each.unref();

@@ -51,7 +51,7 @@ export const walDump = command({
       }
       const record = step.value;
       if (record.path !== path) await printLine(`segment   ${record.path}`);
-      ({ path } = record);
+      path = record.path;
       if (record.type !== RecordType.entry) {
         if (!isFiltered) await printLine(decoded(record, () => describeRecord(record)));
         continue;

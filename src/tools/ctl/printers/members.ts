@@ -76,7 +76,8 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
 }
 
 function changeLine(response: WithHeader, id: bigint, change: string): string {
-  const [member, cluster] = [id, response.header?.clusterId ?? 0n].map((each) => formatId(each).padStart(16));
+  const member = formatId(id).padStart(16);
+  const cluster = formatId(response.header?.clusterId ?? 0n).padStart(16);
   return `Member ${member} ${change} cluster ${cluster}\n`;
 }
 

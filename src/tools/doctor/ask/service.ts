@@ -35,10 +35,12 @@ export async function askService(token: TokenService, spelling: string): Promise
     const founders = members
       .filter(({ role }) => role === "member")
       .map(({ id, name, peer_urls }) => ({ id, name, peerUrls: peer_urls }));
+    let state: ServiceFacts["state"] = "ok";
+    if (health.status >= 500) state = "failing";
+    else if (parsed !== undefined && health.status !== 200) state = "unknown";
     return {
       healthUrl,
-      state:
-        health.status >= 500 ? "failing" : parsed !== undefined && health.status !== 200 ? "unknown" : "ok",
+      state,
       reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",

@@ -80,15 +80,13 @@ function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts[
       `free some space (see \`df -h ${dataDir}\`) and restart the member; no acknowledged writes are lost`,
     );
   }
-  return error(
-    "data_dir_unusable",
-    `cannot use ${dataDir}: ${message}`,
-    code === "ENOTDIR"
-      ? "set --data-dir to a directory"
-      : code === "EROFS"
-        ? "check `dmesg` for disk errors, then remount the file system read-write"
-        : `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${dataDir}\``,
-  );
+  return error("data_dir_unusable", `cannot use ${dataDir}: ${message}`, adviseOnError(dataDir, code));
+}
+
+function adviseOnError(dataDir: string, code: string): string {
+  if (code === "ENOTDIR") return "set --data-dir to a directory";
+  if (code === "EROFS") return "check `dmesg` for disk errors, then remount the file system read-write";
+  return `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${dataDir}\``;
 }
 
 const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {
