@@ -140,13 +140,16 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["ctl completion", "completion"],
 ]);
 
-/** Describes a command that `runCli` answers itself. */
+/** Describes a command that `runCli` handles itself. */
 function builtIn(summary: string, example: string): ManualEntry {
   const manual = { help: summary, examples: [example], flags: {}, argumentWords: [] };
   return { group: "Get help", summary, load: () => Promise.resolve(manual) };
 }
 
-/** The other commands are loaded only when there is a variable that this one does not know. */
+/**
+ * Returns warnings about `QUORATE_` variables that no command knows. It only loads the other commands if `command` does
+ * not know one of the variables.
+ */
 async function warningsFor(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
   if (unknownVariables(process.env, []).length === 0) return [];
   const flagsOf = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
@@ -155,7 +158,10 @@ async function warningsFor(command: Command, commands: CommandLoaders): Promise<
   return unknownVariables(process.env, all).map((name) => unknownVariableWarning(name, all));
 }
 
-/** @returns the exit code: 0 done, 1 failed, 2 bad usage; a command may add its own. */
+/**
+ * Runs a command line, and returns the exit code: 0 for success, 1 for failure and 2 for bad usage. A command may add
+ * its own.
+ */
 export async function runCli(argv: readonly string[], commands: CommandLoaders = COMMANDS): Promise<number> {
   const words = expandHelp(argv);
   const synonym = SYNONYMS.get(words.slice(0, 2).join(" "));

@@ -3,9 +3,15 @@
 export interface DiscoveryClientOptions {
   /** A key for creating tokens, an admin key or a token's owner key. It is sent only to the server. */
   readonly key?: string | undefined;
-  /** The limit for each request, in milliseconds; 10,000 by default. Only a `signal` limits the wait for members. */
+  /**
+   * The timeout for each request, in milliseconds; 10,000 by default. Waiting for members has no timeout, so use a
+   * `signal` for that.
+   */
   readonly timeoutMs?: number | undefined;
-  /** Paths of PEM files. `caFile` replaces the system's authorities, and the other two are a client certificate. */
+  /**
+   * Paths of PEM files. `caFile` replaces the system's CAs. `certFile` and `keyFile` are a client certificate and its
+   * key.
+   */
   readonly tls?: Partial<Record<"caFile" | "certFile" | "keyFile", string | undefined>> | undefined;
   /** The name to expect in the certificate, if the URLs have another host. `register` and `waitUntilComplete` ignore it. */
   readonly serverName?: string | undefined;
@@ -17,7 +23,7 @@ export interface CallOptions {
 }
 
 export interface WaitOptions extends CallOptions {
-  /** Called at first and after each change, with the names of the members that have registered, in order. */
+  /** Called at the start and after each change, with the names of the members that have registered, in order. */
   readonly onProgress?:
     | ((progress: { readonly size: number; readonly names: readonly string[] }) => void)
     | undefined;
@@ -40,7 +46,7 @@ export interface NewToken {
   readonly srvName?: string | undefined;
   /** A secret of 32 to 255 characters, such as a UUID. A call with the same key and settings returns the same open token. */
   readonly idempotencyKey?: string | undefined;
-  /** Creates a signed token, for `quorate join`. Its secret is made here, and never sent. */
+  /** Creates a signed token, for `quorate join`. The client generates its secret, and never sends it. */
   readonly signed?: boolean | undefined;
   /** How long machines may found the cluster of a signed token, in milliseconds; 24 hours by default. */
   readonly foundingWindowMs?: number | undefined;
@@ -49,7 +55,10 @@ export interface NewToken {
 export interface CreatedToken {
   /** The discovery URL, for etcd's `--discovery`, or a signed token's join URL. Keep it secret, because it lets anyone register. */
   readonly url: string;
-  /** Only from a service with `--require-owner-key`, which repeats it only for the same `idempotencyKey`. */
+  /**
+   * Only set if the service runs with `--require-owner-key`. The service returns it again only for the same
+   * `idempotencyKey`.
+   */
   readonly ownerKey: string | undefined;
   /** The service's advice, for example about a size of 1. */
   readonly warning: string | undefined;
@@ -72,7 +81,10 @@ export interface CompleteCluster {
 }
 
 export interface Registration extends CompleteCluster {
-  /** The member had registered before this call. If it has run since and lost its data, it must not start with this result. */
+  /**
+   * Whether the member had registered before this call. If it has run since then and lost its data, it must not start
+   * with this result.
+   */
   readonly wasRegistered: boolean;
 }
 
@@ -85,11 +97,11 @@ export interface TokenFilters {
   readonly state?: "waiting" | "complete" | undefined;
   /** Only tokens with a rejected member that has not registered since. */
   readonly refused?: boolean | undefined;
-  /** The token's least age, in milliseconds. */
+  /** The token's minimum age, in milliseconds. */
   readonly olderThanMs?: number | undefined;
-  /** The token's greatest age, in milliseconds. */
+  /** The token's maximum age, in milliseconds. */
   readonly newerThanMs?: number | undefined;
-  /** The most tokens to return; 1,000 by default. */
+  /** The maximum number of tokens to return; 1,000 by default. */
   readonly limit?: number | undefined;
 }
 

@@ -64,7 +64,9 @@ import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
 import type { RegistrationRequest } from "./v2/registration.ts";
 
-/** The service limits the length of a parameter, and this many networks always fit. */
+/**
+ * A request names at most this many networks, which always fit into the service's limit on the length of a parameter.
+ */
 const PURGE_NETWORKS_MAX = 100;
 
 /**
@@ -135,7 +137,10 @@ export class DiscoveryClient {
     );
   }
 
-  /** Returns a token's size, members and refused registrations. Any member chooses its own name, so escape that text. */
+  /**
+   * Returns a token's size, members and refused registrations. Members choose their own names, so escape those before
+   * you display them.
+   */
   async status(url: string, options: CallOptions = {}): Promise<TokenStatus> {
     return statusOf(this.#withoutKey(url, options));
   }
@@ -149,7 +154,7 @@ export class DiscoveryClient {
     const response = await send(service, { method: "GET", query: "domain" });
     const domain = response.body.trim();
     if (response.status === 200 && /^[\w.-]{1,253}$/.test(domain)) return domain;
-    // The status tells an unknown token, or another kind of service, from a token without a domain.
+    // Request the status, which throws a more precise error for an unknown token or for another kind of service.
     await statusOf(service);
     throw refusalOf(response, undefined, "no_domain");
   }
@@ -185,7 +190,7 @@ export class DiscoveryClient {
 
   /** Returns the tokens that match all filters, in no particular order. It needs an admin key. */
   list(filters: TokenFilters = {}, options: CallOptions = {}): Promise<TokenSummary[]> {
-    // The service rejects a misspelt filter, which would otherwise select every token.
+    // Pass unknown filters on, so that the service rejects a misspelt one. Dropping it would select every token.
     const { createdBy, olderThanMs, newerThanMs, limit = 1000, ...others } = filters;
     const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
     return this.#list({ ...others, "created-by": createdBy, ...ages }, limit, options);
@@ -214,7 +219,10 @@ export class DiscoveryClient {
     return { size, missing: size - votersIn(await resizeToken(this.#signed(joinUrl, options), size)) };
   }
 
-  /** Deletes a token and its DNS names. A join URL needs no key. Other names need an admin key, and return the last state. */
+  /**
+   * Deletes a token and its DNS names. With a join URL, it needs no key. With any other name, it needs an admin key,
+   * and returns the token's last state.
+   */
   async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
     if (!isJoinUrl(name)) return this.#token(name, { method: "DELETE" }, options);
     await deleteToken(this.#signed(name, options));
@@ -345,7 +353,8 @@ export class DiscoveryClient {
       throw new UsageError("missing token", {
         advice: "give its hash, its discovery URL or the token itself",
       });
-    // A custom token may end with a long hash, but it also has a folder.
+    // Do not send what looks like a secret. A custom token may also end with a long hash, but it has a folder before
+    // that.
     if (hideSecrets(token) !== token && !/.\/./.test(token))
       throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
         advice: "give the whole join URL, or the token's hash",

@@ -52,7 +52,7 @@ const TARGET_ADVICE = "every SRV target must resolve, so publish its address or 
 const OWN_ADVICE =
   "publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record";
 
-/** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
+/** Builds the initial cluster from the SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
   const own = await urlsByAddress(request.advertisePeerUrls, tools.addresses);
   const names = numbers(request.name);
@@ -103,7 +103,7 @@ function clusterOf(
   return { text: formatUrlsMap(members), token: request.token, members };
 }
 
-/** `failure` is the reason why entries are missing. */
+/** Looks up the members of one SRV name. If entries are missing, `failure` says why. */
 async function entriesOf(
   scheme: "http" | "https",
   service: string,
@@ -188,7 +188,7 @@ function addressKey(address: string, port: number): string {
   return `${address}|${port}`;
 }
 
-/** Placeholder names for the other members. IDs depend on URLs, not on names. */
+/** Yields placeholder names for the other members. Any names will do, because IDs depend only on URLs. */
 function* numbers(except: string): Generator<string, never> {
   for (let number = 0; ; number++) if (String(number) !== except) yield String(number);
 }

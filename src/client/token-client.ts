@@ -30,7 +30,7 @@ export class TokenClient {
   readonly protocol: TokenProtocol;
   readonly #source: TokenService | DiscoveryV3Config;
 
-  /** @param tls For a discovery URL. A v3 token has its own settings. */
+  /** `tls` only applies to a discovery URL, because a v3 token has its own TLS settings. */
   constructor(
     { discovery, discoveryProxy, discoveryV3: v3 }: DiscoveryFlags,
     tls: TlsFiles,
@@ -57,7 +57,7 @@ export class TokenClient {
   }
 }
 
-/** @returns undefined for an unknown token. */
+/** Returns the listing, or undefined for an unknown token. It throws for any other failure. */
 function listingIn(response: Listing | Failure): Listing | undefined {
   if (response.type === "listing") return response;
   if (response.type === "foreign") throw badEndpoint(response.reason);

@@ -26,10 +26,10 @@ import {
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
 interface Caller {
-  /** Whether it may give orders. */
+  /** Whether the caller may give orders. */
   readonly isTrusted: boolean;
   readonly hasSent: (body: Buffer) => boolean;
-  /** Returns the headers that tell it whose response this is. */
+  /** Returns the headers with which the caller checks that the response comes from an agent of its token. */
   readonly signResponse: (status: number, body: string) => Record<string, string>;
 }
 
@@ -42,7 +42,10 @@ export type AgentApp = Hono<Env>;
 
 /** A longer request is rejected. */
 const REQUEST_BYTES_MAX = 4 * 1024 * 1024;
-/** An older connection ends with its next response, so that a revoked or expired certificate stops working. */
+/**
+ * A connection older than this is closed after its next response, so that a revoked or expired certificate stops
+ * working.
+ */
 const CONNECTION_AGE_MS_MAX = 300_000;
 const REJECTION_STATUSES: Partial<Record<ErrorCode, ContentfulStatusCode>> = {
   malformed_message: 400,
@@ -51,7 +54,10 @@ const REJECTION_STATUSES: Partial<Record<ErrorCode, ContentfulStatusCode>> = {
 };
 const SAME_VERSION = "run the same version of quorate on both machines";
 
-/** @param identify `trustSignedCallers` or `trustLocalCallers`. */
+/**
+ * Creates the app that serves `api`.
+ * @param identify The middleware from `trustSignedCallers` or `trustLocalCallers`.
+ */
 export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, logger: Logger): AgentApp {
   const app = new Hono<Env>();
   let sharedStatus: Promise<MachineStatus> | undefined;
@@ -59,7 +65,7 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
   app.use(identify);
   app.get("/v1/status", async (c) => {
     if (c.var.caller.isTrusted) return respond(c, await api.status());
-    // Callers without the secret share one answer, so that a flood of them does not reach the member.
+    // Callers without the secret share one status query, so that a flood of requests does not reach the member.
     sharedStatus ??= api.status().finally(() => (sharedStatus = undefined));
     return respond(c, await sharedStatus);
   });
@@ -99,7 +105,10 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
   return app;
 }
 
-/** For connections whose certificate the TLS handshake has already verified. */
+/**
+ * Trusts the callers that sign their requests with the secret. The TLS handshake must already have verified their
+ * certificates.
+ */
 export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
   const connections = new WeakMap<Socket, { readonly signer: Signer; readonly openedAtMs: number }>();
   return (c, next) => {
@@ -121,7 +130,10 @@ export function trustSignedCallers(key: TokenKey): MiddlewareHandler<Env> {
   };
 }
 
-/** Needs no signature, because a user who can open the local socket can also change the member's data. */
+/**
+ * Trusts every caller without a signature, because a user who can open the local socket can also change the member's
+ * data.
+ */
 export function trustLocalCallers(tokens: readonly string[]): MiddlewareHandler<Env> {
   return (c, next) => {
     c.set("caller", {

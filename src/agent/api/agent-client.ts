@@ -24,18 +24,21 @@ import {
   type Schema,
 } from "./schemas.ts";
 
-/** An order waits for a sync of the disk, and perhaps for the member to stop. */
+/** An order takes a while, because the agent syncs its disk and may have to stop its member. */
 const ORDER_TIMEOUT_MS = 60_000;
 const INSPECTION_TIMEOUT_MS = 1_800_000;
 /** The agent abandons a backup after an hour, and may have to finish another one first. */
 const BACKUP_TIMEOUT_MS = 7_500_000;
-/** During a longer call, the client checks this often that the agent is still there. */
+/** During a long call, the client pings the agent at this interval to check that it is still there. */
 const PING_INTERVAL_MS = 5000;
-/** A longer call fails after this many pings in a row have failed. */
+/** A long call fails once this many pings in a row have failed. */
 const MISSED_PINGS_MAX = 2;
-/** Longer than the pause between two health checks, and shorter than the port's own limit. */
+/**
+ * How long an idle connection stays open: longer than the pause between two health checks, but shorter than the
+ * server's keep-alive timeout.
+ */
 const IDLE_MS = 30_000;
-/** Further connections are closed after their call. */
+/** When this many connections are idle, any other connection is closed after its call. */
 const IDLE_CONNECTIONS_MAX = 64;
 
 const NO_RESULT: Schema<void> = v.pipe(
@@ -52,7 +55,7 @@ export class AgentClient implements AgentNetwork {
     this.#credentials = credentials;
   }
 
-  /** Once the signal has aborted, calls reject with its reason. */
+  /** Returns the API of the agent at `address`. Once the signal has aborted, calls reject with its reason. */
   connect(address: string, signal: AbortSignal): AgentApi {
     const post = async <T>(path: string, body: object, result: Schema<T>, timeoutMs: number): Promise<T> =>
       parseResponse(address, result, await this.#sendWhileAlive(address, { path, body, timeoutMs }, signal));
@@ -85,7 +88,10 @@ export class AgentClient implements AgentNetwork {
     for (const { socket } of this.#idle) socket.destroy();
   }
 
-  /** A paused agent, or a machine that has lost power, leaves the connection open and would use up the whole timeout. */
+  /**
+   * Sends a request, and pings the agent while waiting. A paused agent, or a machine that has lost power, leaves the
+   * connection open, so without the pings the call would only fail at its timeout.
+   */
   async #sendWhileAlive(address: string, request: AgentRequest, signal: AbortSignal): Promise<AgentResponse> {
     const done = new AbortController();
     const either = AbortSignal.any([signal, done.signal]);
@@ -150,7 +156,10 @@ export class AgentClient implements AgentNetwork {
   }
 }
 
-/** @throws the agent's own error, or NoAnswerError if the response is invalid. */
+/**
+ * Returns the result of a call.
+ * @throws the agent's own error, or NoAnswerError if the response is invalid.
+ */
 function parseResponse<T>(address: string, schema: Schema<T>, { status, body }: AgentResponse): T {
   if (status === 200) return parseBody(address, schema, body);
   const { code, problem, advice } = parseBody(address, ERROR_BODY, body);

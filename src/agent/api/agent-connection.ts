@@ -35,11 +35,14 @@ export interface AgentResponse {
   readonly body: string;
 }
 
-/** For the TLS handshake and for a quick call. Unlike connecting, both need CPU time on a machine that may be busy. */
+/**
+ * The timeout for the TLS handshake and for a quick call. It is longer than the timeout for connecting, because both
+ * need CPU time on a machine that may be busy.
+ */
 export const ANSWER_TIMEOUT_MS = 5000;
 export const PING: AgentRequest = { path: "/v1/ping", timeoutMs: ANSWER_TIMEOUT_MS };
 
-/** A longer response fails. It has room for the longest list of backups. */
+/** A longer response fails. The limit leaves room for the longest list of backups. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
 const OTHER_TOKEN: ConnectionFailure = {
   type: "stranger",
@@ -64,7 +67,10 @@ export class AgentConnection {
   readonly #signer: Signer | undefined;
   #isProven = false;
 
-  /** @param address `HOST:PORT`, or the absolute path of the local socket. */
+  /**
+   * Connects to an agent, and verifies its certificate unless this is the local socket.
+   * @param address `HOST:PORT`, or the absolute path of the local socket.
+   */
   static async open(
     address: string,
     credentials: CallerCredentials,
@@ -76,7 +82,8 @@ export class AgentConnection {
     const target = dialTarget(`https://${address}`);
     if (target === undefined) throw new NoAnswerError(address, { type: "error", text: "invalid address" });
     const tls = await credentials.openTls();
-    // Node's own rejection would not reveal the certificate, so `verifyServer` rejects it, before anything is sent.
+    // If Node rejected the certificate itself, we could not inspect it. `verifyServer` checks it before anything is
+    // sent.
     const socket = openSocket(target, {
       tls: () => ({ ...tls.options(), rejectUnauthorized: false }),
     }) as TLSSocket;
@@ -98,7 +105,8 @@ export class AgentConnection {
 
   /** Only one request may be in flight. */
   async send(request: AgentRequest, signal: AbortSignal): Promise<AgentResponse> {
-    // A body may hold the keys of another cluster's backups, and an application may have a certificate from the same CA.
+    // Check the server's signature with a ping before sending a body. The body may hold the keys of another cluster's
+    // backups, and the certificate alone is no proof, because an application may have one from the same CA.
     if (request.body !== undefined && !this.#isProven) await this.send(PING, signal);
     try {
       const response = await limitWait(this.socket, request.timeoutMs, signal, this.#exchange(request));

@@ -1,4 +1,7 @@
-/** Opens the agent's port and its local socket, and keeps trying if it cannot, because the member must start anyway. */
+/**
+ * Opens the agent's port and its local socket. If that fails, it retries in the background, because the member must
+ * start anyway.
+ */
 
 import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -33,7 +36,7 @@ export interface AgentPortOptions {
     readonly credentials?: AgentSettings["credentials"];
     readonly token: Pick<AgentSettings["token"], "name" | "previousName">;
   };
-  /** Called until it succeeds. */
+  /** Called again until it succeeds. The key is then cached. */
   readonly openKey: () => TokenKey;
   readonly logger: Logger;
 }
@@ -76,8 +79,9 @@ export class AgentPort {
   }
 
   /**
-   * Resolves after the first try, and never rejects.
-   * @param onFault Called with each new reason why the port or the socket is closed, and with undefined once both are open.
+   * Opens the port and the socket. Resolves after the first try, and never rejects.
+   * @param onFault Called with each new reason why the port or the socket is closed, and with undefined once both are
+   * open.
    */
   open(api: AgentApi, onFault: (fault: Problem | undefined) => void): Promise<void> {
     this.#opening = this.#tryToOpen(api, onFault);
@@ -96,7 +100,7 @@ export class AgentPort {
     const { logger } = this.#options;
     const localFault = await this.#openLocal(api).then(() => undefined, toProblem);
     const portFault = await this.#openPort(api).then(() => undefined, toProblem);
-    // Without the socket, the folder may belong to another agent that is still running.
+    // If we could not open the socket, the folder may belong to another agent that is still running, so leave it alone.
     if (localFault === undefined) await this.#remember();
     const fault = portFault ?? localFault;
     if (fault !== undefined) this.#retry = setTimeout(() => void this.open(api, onFault), RETRY_MS).unref();
@@ -114,7 +118,8 @@ export class AgentPort {
     this.#releaseLocalPath();
     try {
       makeDirectory(dirname(path));
-      // The folder's mode is all that protects the socket, and a copy or a volume's group may have widened it.
+      // Only the folder's mode protects the socket, and copying the folder or setting a volume's group may have widened
+      // it.
       chmodSync(dirname(path), 0o700);
       this.#localPath = shortenSocketPath(path);
     } catch (cause) {
@@ -152,8 +157,10 @@ export class AgentPort {
   }
 
   /**
-   * The other members remember a chosen port, so a member keeps it even if the default has become free. A machine that has
-   * not joined returns to the default, because it may only have been started at the wrong address.
+   * Listens on `--agent-port`, on the port that an earlier start chose, or on the default port.
+   *
+   * A member keeps a chosen port even if the default has become free, because the other members remember it. A machine
+   * that has not joined yet tries the default first, because it may just have been started with the wrong address.
    */
   async #listenAsBefore(app: AgentApp, tls: ServerTls): Promise<void> {
     const { agentPort, member } = this.#options.settings;
@@ -170,7 +177,7 @@ export class AgentPort {
     }
   }
 
-  /** Listens on the same port of every host, or on none. */
+  /** Listens on the same port on every host. If one host fails, it closes the other listeners again. */
   async #listen(app: AgentApp, tls: ServerTls, wanted: number): Promise<void> {
     const { settings, logger } = this.#options;
     const listeners: Listener[] = [];
@@ -231,7 +238,7 @@ export class AgentPort {
   }
 }
 
-/** The hosts of `--listen-peer-urls`, without those that another one includes. */
+/** Returns the hosts of `--listen-peer-urls`, without those that a wildcard address already covers. */
 function listHosts({ listenPeerUrls, advertisePeerUrls }: MemberSettings): readonly string[] {
   const urls = listenPeerUrls.filter(({ scheme }) => scheme === "http" || scheme === "https");
   const hosts = new Set(urls.map(({ host }) => (host === "localhost" ? "127.0.0.1" : host)));

@@ -1,4 +1,4 @@
-/** Tells the ways in which a connection fails apart, because each needs other advice. */
+/** Classifies connection failures, because each kind needs different advice. */
 import { codeOf, messageOf } from "#lib/errors.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
@@ -29,7 +29,7 @@ const BY_CODE: Readonly<Record<string, ConnectionFailure>> = {
   ERR_SSL_PACKET_LENGTH_TOO_LONG: OTHER_PROGRAM,
 };
 
-/** By the number of the other side's alert (RFC 8446 §6). */
+/** Descriptions of the TLS alerts that the other side may send, by number (RFC 8446 §6). */
 const ALERT_TEXTS: Readonly<Record<string, string>> = {
   40: "it rejects our certificate or our cipher suites",
   45: "it rejects our certificate as expired or not yet valid",
@@ -38,7 +38,7 @@ const ALERT_TEXTS: Readonly<Record<string, string>> = {
   116: "it requires a certificate from its own CA",
 };
 
-/** @param error From a socket or an HTTP request. */
+/** Classifies an error from a socket or an HTTP request. */
 export function toConnectionFailure(error: unknown): ConnectionFailure {
   const [, alert] = /SSL alert number (\d+)/.exec(messageOf(error)) ?? [];
   if (alert !== undefined)
@@ -49,7 +49,10 @@ export function toConnectionFailure(error: unknown): ConnectionFailure {
   return BY_CODE[code] ?? { type: "error", text: messageOf(error) || code };
 }
 
-/** @param reason OpenSSL's code for why the server's certificate is invalid, or the message of one of our checks. */
+/**
+ * Describes why we reject the server's certificate.
+ * @param reason OpenSSL's error code, or the message of one of our own checks.
+ */
 export function toCertificateFailure(reason: string): ConnectionFailure {
   const type = "certificate";
   if (reason === "CERT_HAS_EXPIRED") return { type, text: "its certificate has expired" };

@@ -1,12 +1,14 @@
-/** Limits a wait for the other end of a socket. */
+/** Puts a timeout on waiting for the other end of a socket. */
 import type { Socket } from "node:net";
 import { IoTimeout } from "#lib/io-timeout.ts";
 
-/** A machine that runs accepts a connection at once, because its kernel does that. This allows for one lost packet. */
+/**
+ * A running machine accepts a connection at once, because the kernel does that. The timeout allows for one lost packet.
+ */
 export const CONNECT_TIMEOUT_MS = 2000;
 
 /**
- * Destroys the socket if the time runs out, with the code ETIMEDOUT, or if the signal aborts.
+ * Awaits `wait`, and destroys the socket if the signal aborts or the time runs out. A timeout has the code ETIMEDOUT.
  * @param wait Must reject when the socket fails.
  */
 export async function limitWait<T>(

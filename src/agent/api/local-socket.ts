@@ -12,11 +12,14 @@ export function getSocketPath(dataDir: string): string {
 
 export interface ShortPath {
   readonly path: string;
-  /** Call it once, after which the path is invalid. */
+  /** Call this exactly once. The path is invalid afterwards. */
   readonly release: () => void;
 }
 
-/** Returns a name for the socket that the kernel accepts, however deep its folder lies. @throws Error */
+/**
+ * Returns a path to the socket that is short enough for the kernel, however deeply its folder is nested.
+ * @throws Error
+ */
 export function shortenSocketPath(path: string): ShortPath {
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return { path, release: () => undefined };
   if (process.platform !== "linux") throw new Error(`the path is longer than ${PATH_BYTES_MAX} bytes`);

@@ -16,7 +16,10 @@ export interface PortRecord {
   readonly chosenPort?: number | undefined;
   /** Undefined if the cluster has no peer CA. */
   readonly peerFiles?: PeerFiles | undefined;
-  /** How the agent calls the members' client URLs. Undefined if it derives those certificates. */
+  /**
+   * The files with which the agent calls the members' client URLs. Undefined if it derives those certificates from the
+   * secret.
+   */
   readonly clientFiles?: Pick<Credentials, "cacert" | "cert" | "key" | "insecureSkipTlsVerify"> | undefined;
 }
 
@@ -52,11 +55,14 @@ export function toClientFiles({
   };
 }
 
-/** @returns undefined if the file is missing, unreadable or damaged, because everything also works without it. */
+/**
+ * Reads the record. Returns undefined if the file is missing, unreadable or damaged, because everything also works
+ * without it.
+ */
 export function readPortRecord(dataDir: string): PortRecord | undefined {
   const path = getRecordPath(dataDir);
   try {
-    // Root's commands read this file too, and must not wait for a pipe or a device.
+    // Commands that run as root read this file too, and must not block on a pipe or a device in its place.
     return lstatSync(path).isFile()
       ? v.parse(PORT_RECORD, JSON.parse(readFileSync(path, "utf8")))
       : undefined;
@@ -65,7 +71,7 @@ export function readPortRecord(dataDir: string): PortRecord | undefined {
   }
 }
 
-/** Leaves the disk alone if nothing has changed. @throws EnvironmentError */
+/** Writes the record durably, unless it is unchanged. @throws EnvironmentError */
 export async function writePortRecord(dataDir: string, record: PortRecord): Promise<void> {
   const text = JSON.stringify(record);
   if (text === JSON.stringify(readPortRecord(dataDir))) return;

@@ -24,9 +24,12 @@ export interface PeerFiles extends KeyPairFiles {
 }
 
 export interface CallerTls extends ClientTls {
-  /** Whether these are the operator's files. Derived certificates may or may not be those of the members' peer ports. */
+  /**
+   * Whether the certificates are the operator's own. If they are derived, the members' peer ports may or may not use
+   * the same CA.
+   */
   readonly hasOwnCa: boolean;
-  /** @throws Error if a verified certificate is revoked, or its name is not allowed. */
+  /** Checks a certificate whose chain has been verified. @throws Error if it is revoked, or its name is not allowed. */
   readonly check: (certificate: X509Certificate) => void;
   readonly isFromOtherToken: (certificate: X509Certificate) => boolean;
 }
@@ -38,7 +41,10 @@ export interface PortTls {
 
 const ANY_NAME: AllowedNames = { commonNames: [], hostnames: [] };
 
-/** @returns absolute paths, or undefined without an operator's own peer CA, as with plain URLs, automatic TLS or derived certificates. */
+/**
+ * Returns the absolute paths of the operator's peer certificate files. Returns undefined if the operator has no peer
+ * CA, which is the case with plain URLs, automatic TLS or derived certificates.
+ */
 export function findPeerFiles({
   peerTls,
   listenPeerUrls,
@@ -59,8 +65,9 @@ export function findPeerFiles({
 }
 
 /**
- * Unlike the member, the port does not compare a caller's address with its certificate, because operators call from
- * other machines. @throws EnvironmentError naming an unusable file, or the errors of `openKey`.
+ * Loads or derives the certificates with which the agent serves its port and calls other agents. Unlike the member, the
+ * port does not compare a caller's address with its certificate, because operators call from other machines.
+ * @throws EnvironmentError naming an unusable file, or the errors of `openKey`.
  */
 export async function openPortTls(
   member: MemberSettings,
@@ -94,7 +101,11 @@ export async function openPortTls(
   return { caller, server: { ...server, admit } };
 }
 
-/** @param files Undefined for a cluster without a peer CA. @throws EnvironmentError naming an unusable file. */
+/**
+ * Loads or derives the certificates with which an operator's command calls the agents.
+ * @param files Undefined for a cluster without a peer CA.
+ * @throws EnvironmentError naming an unusable file.
+ */
 export async function openOperatorTls(
   files: PeerFiles | undefined,
   key: TokenKey,
@@ -128,13 +139,14 @@ async function deriveTls(key: TokenKey, hosts: readonly string[]): Promise<PortT
   const { DerivedAuthority } = await import("../member/derived-authority.ts");
   const authority = new DerivedAuthority(key, "peer CA");
   const pems = authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
-  // The member's cipher suites may all be for RSA keys, so they cannot apply to these certificates.
+  // Use TLS 1.3 and ignore the member's cipher suites, which may all be for RSA keys while these keys are ECDSA.
   const material = { ...pems, minVersion: "TLSv1.3" } as const;
   const secureContext = nodeTls().createSecureContext(material);
   return {
     server: { clientCertAuth: true, material: () => material, admit: () => undefined },
     caller: {
-      // Every machine can issue a certificate for any host, so comparing the host would only keep aliases from working.
+      // Every machine can issue a certificate for any host, so checking the host name would add nothing and would break
+      // aliases.
       options: () => ({ secureContext, checkServerIdentity: () => undefined }),
       hasOwnCa: false,
       check: () => undefined,

@@ -1,4 +1,4 @@
-/** Finds out whether a member may be running at a peer URL, whatever its agent does. */
+/** Finds out whether a member may be running at a peer URL, without relying on its agent. */
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -20,15 +20,15 @@ import type { CallerTls } from "./port-tls.ts";
 
 type ProbeTls = Pick<CallerTls, "options" | "hasOwnCa">;
 
-/** A slower member counts as listening, which is the careful answer. */
+/** A member that takes longer to respond counts as listening, which is the safe assumption. */
 const ANSWER_TIMEOUT_MS = 2000;
 /** A port forwarder accepts connections for a dead member, but closes them within this time. */
 const STAYS_OPEN_MS = 300;
 const LISTENING: PeerAnswer = { type: "listening" };
 
 /**
- * Never rejects. It also asks a server whose certificate is invalid, because a member with an expired certificate still
- * takes writes over its old connections.
+ * Probes a peer URL, and never rejects. It sends its request even if the server's certificate is invalid, because a
+ * member with an expired certificate still accepts writes over its old connections.
  * @param tls Undefined if the caller has no certificate.
  */
 export async function probePeer(
@@ -61,7 +61,8 @@ async function ask(socket: Socket, target: DialTarget, tls: ProbeTls | undefined
   const { authorized, authorizationError } = socket as TLSSocket;
   const answer = await readClusterId(socket, target).catch(toConnectionFailure);
   if (answer?.type === "member") return answer;
-  // If the derived CA does not verify it, it may still be a member with its own CA, or with another of the cluster's secrets.
+  // Only the operator's own CA can rule out a member. A server that the derived CA does not verify may still be a
+  // member that has its own CA, or another of the cluster's secrets.
   if (tls?.hasOwnCa && !authorized) {
     const reason = String(authorizationError);
     return isUnknownAuthority(reason) ? OTHER_PROGRAM : toCertificateFailure(reason);
@@ -71,7 +72,7 @@ async function ask(socket: Socket, target: DialTarget, tls: ProbeTls | undefined
   return answer ?? (tls !== undefined && authorized ? LISTENING : OTHER_PROGRAM);
 }
 
-/** @returns undefined if the response names no cluster. */
+/** Requests `/members` and reads the cluster ID from the response's header. Returns undefined if there is none. */
 async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerAnswer | undefined> {
   const headers = target.socketPath === undefined ? {} : { Host: "localhost" };
   const response = await finishRequest(

@@ -46,9 +46,11 @@ const LIST_LENGTH_MAX = 10_000;
 const BACKUPS_MAX = 100_000;
 /** A longer name, URL or path is rejected. */
 const NAME_LENGTH_MAX = 4096;
-/** A longer sentence is cut, because a long error message must not make a machine look silent. */
+/**
+ * A longer text is truncated and not rejected, because a long error message must not make a machine look unreachable.
+ */
 const PROSE_LENGTH_MAX = 65_536;
-/** The revisions of generations above 9,007 are not exact numbers. */
+/** Above generation 9,007, the revisions would no longer be safe integers. */
 const GENERATION_MAX = 9000;
 /** The range of a Date (ECMA-262 §21.4.1.1). */
 const TIME_MS_MAX = 8.64e15;
@@ -60,7 +62,10 @@ type Fields<T> = {
     (undefined extends T[K] ? { readonly type: "optional" } : unknown);
 };
 
-/** Unlike `v.object`, it does not compile if an optional field of `T` is missing, which would be dropped silently. */
+/**
+ * Like `v.object`, but it fails to compile if the schema lacks an optional field of `T`, which parsing would silently
+ * drop.
+ */
 function defineObject<T>(fields: Fields<T>): Schema<T> {
   return v.object(fields as v.ObjectEntries) as Schema<unknown> as Schema<T>;
 }
@@ -86,16 +91,22 @@ const COUNT = v.pipe(v.number(), v.finite(), v.minValue(0));
 const TIME = v.pipe(v.number(), v.minValue(-TIME_MS_MAX), v.maxValue(TIME_MS_MAX));
 const SIZE = defineInteger(0, LIST_LENGTH_MAX);
 const GENERATION = defineInteger(0, GENERATION_MAX);
-/** It comes from a report or a backup's name. It is capped, so that a forged one cannot make a status or a state invalid. */
+/**
+ * A generation copied from a report or a backup's name. It is capped and not rejected, so that a forged value cannot
+ * make a whole status or state invalid.
+ */
 const REPEATED_GENERATION = v.pipe(COUNT, v.integer(), v.toMaxValue(GENERATION_MAX));
 const ID = definePattern(/^[0-9a-f]{1,16}$/);
 const IDS = defineList(ID);
 const ATTEMPT_ID = definePattern(/^[0-9a-f]{32}$/);
 const KEY = definePattern(/^[0-9a-f]{64}$/);
-/** These two are appended to a directory's path, and must not lead out of it. */
+/** These two names are appended to a directory's path, so they must not be able to escape from the directory. */
 const ASIDE_FOLDER = definePattern(/^aside-[^/]{0,249}$/);
 const BACKUP_NAME = definePattern(/^\w[\w.-]{0,254}$/);
-/** A newer agent may have codes that this one does not know. They match no comparison, and so do no harm. */
+/**
+ * Accepts any code, because a newer agent may send codes that this version does not know. Those match nothing, so they
+ * do no harm.
+ */
 const ERROR_CODE = definePattern(/^\w{1,64}$/) as Schema<ErrorCode>;
 
 const PROBLEM_FIELDS = { problem: PROSE, advice: v.optional(PROSE) };

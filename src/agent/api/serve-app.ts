@@ -10,7 +10,7 @@ import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { rawOf } from "#wire/server/tls-handshake.ts";
 import type { AgentApp } from "./agent-app.ts";
 
-/** Beyond this, each new connection ends another. Each listener has a count of its own. */
+/** At this limit, each new connection evicts an existing one. Every listener counts its connections separately. */
 const CONNECTIONS_MAX = 256;
 
 const LIMITS: ListenerLimits = {
@@ -21,7 +21,7 @@ const LIMITS: ListenerLimits = {
   requestMs: 30_000,
   checkMs: 5000,
   keepAliveMs: 60_000,
-  // An inspection is silent for minutes.
+  // An inspection may send nothing for minutes.
   stalledMs: 0,
   readMs: 0,
   writeMs: 30_000,
@@ -33,7 +33,7 @@ export interface ServeOptions extends ListenOptions {
   readonly logger: Logger;
 }
 
-/** @throws EnvironmentError listen_failed */
+/** Starts listening. @throws EnvironmentError listen_failed */
 export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): Promise<Listener> {
   // HAProxy's checks use HTTP/1.0 without a Host header, which hono rejects unless it has a default.
   const handle = getRequestListener(app.fetch, { hostname: "localhost" });
@@ -66,8 +66,9 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): P
 }
 
 /**
- * Ends the oldest connection of the heaviest network's heaviest address, and prefers one that has not shown a certificate.
- * Rejecting the new connection instead would let anybody block the port with idle ones.
+ * Closes the oldest connection of the busiest address in the busiest network, preferring a connection that has not
+ * presented a certificate. If we rejected the new connection instead, anybody could block the port with idle
+ * connections.
  */
 function evictOne(open: FairPool<Socket>, verified: WeakSet<Socket>): void {
   const busiest = [...open.heaviest];

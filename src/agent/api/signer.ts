@@ -7,11 +7,15 @@ import type { TLSSocket } from "node:tls";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 
 /**
- * `DIGEST.MAC` in hex. The body's digest is spelled out, so that nobody has to read a stranger's body. While the secret
- * is being replaced, a second MAC follows, and one secret in common is enough.
+ * `DIGEST.MAC` in hex. The header includes the body's digest, so that the receiver can check the signature before it
+ * reads an untrusted body. While the secret is being replaced, a second MAC follows, and the two sides only need one
+ * secret in common.
  */
 export const SIGNATURE_HEADER = "quorate-signature";
-/** Lists the agent's tokens. It takes the place of a response's signature on the local socket, where file permissions decide who may call. */
+/**
+ * Lists the agent's tokens. It replaces the response's signature on the local socket, where file permissions decide who
+ * may call.
+ */
 export const TOKEN_HEADER = "quorate-token";
 
 export interface MessageHead {
@@ -60,7 +64,7 @@ export function matchesBody(signature: string, body: Buffer): boolean {
   return signature.startsWith(hash("sha256", body));
 }
 
-/** RFC 9266 §2. */
+/** Returns values that are unique to this TLS connection and equal on both ends (RFC 9266 §2). */
 function readChannelBinding(socket: TLSSocket): readonly string[] {
   const exported = socket.exportKeyingMaterial(EXPORTER_BYTES, "EXPORTER-Channel-Binding", Buffer.alloc(0));
   // In TLS 1.2, a relay can give two connections the same keys (RFC 7627 §1). Their Finished messages still differ,

@@ -2,7 +2,10 @@
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 
 export class BackupError extends EnvironmentError {
-  /** Follows "cannot", such as "list the backups". It names no bucket, path or account, so it may be published. */
+  /**
+   * The words after "cannot", such as "list the backups". They name no bucket, path or account, so they are safe to
+   * publish.
+   */
   readonly action: string;
   readonly reason: string;
 

@@ -8,13 +8,13 @@ import type { Chunks } from "./destination.ts";
 import { decrypt, encrypt } from "./streaming-aead.ts";
 
 export interface BackupFormat {
-  /** Starts every name. */
+  /** The start of every backup's name. */
   readonly prefix: string;
   nameOf(info: BackupInfo): string;
-  /** @returns undefined for every name that `nameOf` has not made. */
+  /** Parses a backup's name. Returns undefined for any name that `formatName` could not have produced. */
   parse(name: string): BackupInfo | undefined;
   seal(name: string, plain: Chunks): Chunks;
-  /** The result throws RefusedError backup_damaged. */
+  /** Reverses `seal`. Iterating over the result may throw RefusedError backup_damaged. */
   open(name: string, sealed: Chunks): Chunks;
   /** The format of the secret that is being replaced. Its backups are read, but neither written nor pruned. */
   readonly previous?: BackupFormat | undefined;
@@ -28,7 +28,7 @@ export interface BackupKeys extends NonNullable<BackupOrigin["keys"]> {
   readonly previous?: BackupKeys | undefined;
 }
 
-/** Returns what it takes to read and write a token's backups. The keys reveal nothing else about its secret. */
+/** Derives the keys for reading and writing a token's backups. They reveal nothing else about its secret. */
 export function deriveBackupKeys(key: TokenKey): BackupKeys {
   return {
     token: key.token,
@@ -39,8 +39,9 @@ export function deriveBackupKeys(key: TokenKey): BackupKeys {
 }
 
 /**
- * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing without
- * a download.
+ * Creates the format of encrypted backups, which are named
+ * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing
+ * without downloading the files.
  */
 export function encryptedFormat(
   key: TokenKey | BackupKeys,
@@ -51,7 +52,7 @@ export function encryptedFormat(
   const nameKey = Buffer.from(keys.name, "hex");
   const contentKey = Buffer.from(keys.content, "hex");
   const nameOf = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
-    // The first version of the format had no entry.
+    // Names in the first version of the format had no term and index.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
     const text = prefix + stampOf(time) + position;

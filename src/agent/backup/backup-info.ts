@@ -2,7 +2,7 @@
 import { EMPTY_LOG, type LogPosition } from "../rules/log-position.ts";
 
 export interface BackupInfo {
-  /** The clock of the machine that took it, in milliseconds since 1970. */
+  /** When the backup was taken, by the clock of the machine that took it, in milliseconds since 1970. */
   readonly time: number;
   /** Lower-case hex. */
   readonly clusterId: string;
@@ -10,14 +10,17 @@ export interface BackupInfo {
   readonly generation: number;
   /** The backup has every write up to this revision. */
   readonly revision: number;
-  /** It also has every write up to this entry, so it can be compared with the log of a member of its cluster. */
+  /**
+   * The backup also has every write up to this log entry, so it can be compared with the log of a member of its
+   * cluster.
+   */
   readonly lastEntry: LogPosition;
 }
 
-/** A backup of the registry has only a time. */
+/** Placeholders for a backup of the registry, which only has a time. */
 export const NO_CLUSTER = { clusterId: "0", generation: 0, revision: 0, lastEntry: EMPTY_LOG };
 
-/** Sorts by generation, then by revision, and only then by a clock. */
+/** Orders backups newest first: by generation, then by revision, and only then by time. */
 export function newestFirst(a: BackupInfo, b: BackupInfo): number {
   return b.generation - a.generation || b.revision - a.revision || b.time - a.time;
 }

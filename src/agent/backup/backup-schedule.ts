@@ -9,27 +9,36 @@ import { type BackupInfo, newestFirst } from "./backup-info.ts";
 
 /** The pause while another member takes a backup, or while this one has no quorum or report. */
 const POLL_MS = 2000;
-/** That long without a quorum or a report counts as a failure. */
+/** Being without a quorum or a report for this long counts as a failure. */
 const PATIENCE_MS = 300_000;
-/** An operator waits this long for an election, and this long for another member's backup. */
+/**
+ * How long a backup that an operator has requested waits for an election (`quorum`), and for another member's backup
+ * (`turn`).
+ */
 const REQUEST_PATIENCE_MS = { quorum: 20_000, turn: 60_000 };
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
-/** A pause looks at the time of day this often, because a clock that is set forward makes a backup due. */
+/** During a pause, check the wall clock this often, because setting the clock forward can make a backup due. */
 const CLOCK_CHECK_MS = 30_000;
 
-/** A BackupError names the step that failed. The code `cluster_unavailable` means that waiting may help. */
+/**
+ * The I/O that the schedule needs. Methods throw a BackupError that names the failed step, or an error with the code
+ * `cluster_unavailable` if waiting may help.
+ */
 export interface BackupPort {
   /** Returns the result of `selectRelevant` for this member's destination. */
   list(): Promise<readonly ListedBackup[]>;
-  /** Runs `work`, unless another member is taking a backup and this one is not late yet. @returns undefined if it did not run. */
+  /**
+   * Runs `work` while this member holds the turn. If another member holds it, `work` only runs if `isLate` is set.
+   * @returns undefined if `work` did not run.
+   */
   inTurn<T extends object>(work: (turn: BackupTurn) => Promise<T>, isLate: boolean): Promise<T | undefined>;
-  /** Removes the backups that have expired since this one was taken. */
+  /** Removes the backups that have expired now that `saved` exists. */
   prune(saved: ListedBackup): Promise<void>;
 }
 
 export interface BackupTurn {
-  /** Makes a linearizable read. */
+  /** Reads the cluster's current position with a linearizable read. */
   position(): Promise<Omit<BackupInfo, "time">>;
   /** Resolves once the backup has been read back and listed. */
   save(info: BackupInfo): Promise<ListedBackup>;
@@ -45,15 +54,16 @@ export interface ScheduleOptions {
     readonly date: () => number;
     readonly sleep: (ms: number) => Promise<void>;
   };
-  /** Gets the time of the cluster's newest backup in this destination, whenever the schedule has looked. */
+  /** Called after each listing and each backup, with the time of the cluster's newest backup in this destination. */
   readonly onLastBackup: (time: number | undefined) => void;
   readonly onFailure: (error: Error) => void;
-  /** Called whenever the backups are up to date, which ends a failure. */
+  /** Called whenever the backups are up to date, so that the caller can clear an earlier failure. */
   readonly onCurrent: () => void;
 }
 
 /**
- * Returns the backups that a cluster's schedule depends on. Once it has one of its own, no other cluster can stop it.
+ * Returns the backups that a cluster's schedule depends on: the cluster's own, or all of them if it has none yet. So
+ * once a cluster has a backup, other clusters' backups cannot block its next one.
  * @param listed The newest comes first.
  */
 export function selectRelevant<Backup extends BackupInfo>(
@@ -67,14 +77,14 @@ export function selectRelevant<Backup extends BackupInfo>(
 export class BackupSchedule {
   readonly #port: BackupPort;
   readonly #options: ScheduleOptions;
-  /** The time of this member's last backup, which an older listing lacks. */
+  /** The time of this member's last backup, which a cached listing may not show yet. */
   #savedAt = 0;
   /** The times of this member's backups that have failed, but that the destination may list all the same. */
   #failedTimes: readonly number[] = [];
   /** When the next backup is due, as of the last listing. */
   #dueAt = 0;
   #unpruned: ListedBackup | undefined;
-  /** Since when another has had the turn. */
+  /** When this member first found that another member holds the turn. Undefined while it is not waiting. */
   #refusedSinceMs: number | undefined;
   #failures = 0;
   #waitedMs = 0;
@@ -91,7 +101,10 @@ export class BackupSchedule {
     for (;;) await this.#pause(await this.#enqueue(() => this.#step()));
   }
 
-  /** Implements `AgentApi.backUp`. A failure is only the caller's, because no backup may be due that would end it. */
+  /**
+   * Implements `AgentApi.backUp`. A failure goes to the caller and not to `onFailure`, because it would stay on record
+   * until the next backup, and none may be due for a long time.
+   */
   async takeNow({ taken }: BackupRequest): Promise<ListedBackup> {
     const { now, sleep } = this.#options.clock;
     const take = async (turn: BackupTurn): Promise<ListedBackup> => {
@@ -103,7 +116,7 @@ export class BackupSchedule {
         const isLate = now() - startMs >= REQUEST_PATIENCE_MS.turn;
         const backup = await this.#enqueue(() => this.#port.inTurn(take, isLate));
         if (backup === undefined) continue;
-        // The next step prunes, and ends an earlier failure.
+        // Wake the schedule, so that it prunes and clears an earlier failure.
         this.#wake?.();
         return backup;
       } catch (error) {
@@ -113,7 +126,7 @@ export class BackupSchedule {
     }
   }
 
-  /** A member has one folder for its snapshot, so it does one thing at a time. */
+  /** Runs one piece of work at a time, because a member has only one folder for its snapshot. */
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => undefined);
@@ -135,7 +148,8 @@ export class BackupSchedule {
     const { clock, intervalMs, onCurrent, onFailure } = this.#options;
     const port = this.#port;
     try {
-      // The turn's holder may hang, or be any client, because a lease needs no permission. An extra backup does no harm.
+      // Go ahead without the turn after a long wait. Its holder may hang, or may be any client, because granting a
+      // lease needs no permission. At worst this causes an extra backup.
       const isLate = clock.now() - (this.#refusedSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
       const isWaiting =
         this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn), isLate));
@@ -167,7 +181,8 @@ export class BackupSchedule {
     const time = this.#options.clock.date();
     const info = { ...(await turn.position()), time };
     const [newest = info] = listed;
-    // Retention would delete this backup first, or a recovery would choose the listed one.
+    // Do not save a backup that ranks below a listed one: retention would delete it first, or a recovery would prefer
+    // the listed one.
     if (newestFirst({ ...newest, time }, info) < 0)
       throw new RefusedError(
         "other_cluster",
@@ -192,12 +207,12 @@ export class BackupSchedule {
       (each) => each.clusterId === clusterId && !this.#failedTimes.includes(each.time),
     );
     const times = [this.#savedAt, ...own.map(({ time }) => time)];
-    // A member whose clock was far ahead must not stop the backups.
+    // Ignore times in the future, or a member whose clock was far ahead would stop the backups.
     this.#noteLastBackup(Math.max(0, ...times.filter((time) => time <= now + CLOCK_SKEW_MAX_MS)));
     return now >= this.#dueAt;
   }
 
-  /** @param time 0 if there is none. */
+  /** Records the time of the last backup, or 0 if there is none, and computes when the next one is due. */
   #noteLastBackup(time: number): void {
     this.#dueAt = time + this.#options.intervalMs;
     this.#options.onLastBackup(time || undefined);

@@ -13,7 +13,7 @@ import { type BackupInfo, newestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
 import { type RetentionFacts, selectExpired } from "./select-expired.ts";
 
-/** Only `bytes` is the destination's own claim. */
+/** A listed backup. Its `bytes` is only the destination's claim, while everything else comes from the name. */
 export interface Backup extends BackupInfo, StoredFile {}
 
 /** A longer listing fails, because a hostile destination could send an endless one. */
@@ -32,7 +32,7 @@ export class BackupStore {
     this.#format = format;
   }
 
-  /** Returns the newest backup first. */
+  /** Lists the backups, newest first. */
   async list(): Promise<Backup[]> {
     const { previous } = this.#format;
     const older = previous === undefined ? [] : await this.#list(previous);
@@ -60,7 +60,7 @@ export class BackupStore {
     return name;
   }
 
-  /** Stores a backup, reads it back and finds it in the listing. */
+  /** Stores a backup, reads it back, and checks that the destination lists it. */
   async add(info: BackupInfo, plain: Chunks): Promise<Backup> {
     const name = this.#format.nameOf(info);
     const sent = createHash("sha256");
@@ -91,7 +91,10 @@ export class BackupStore {
     return saved;
   }
 
-  /** Removes the backups that have expired. @param name The one that was just added. Nothing expires unless it is still there. */
+  /**
+   * Removes the backups that have expired.
+   * @param name The backup that was just added. If it is no longer listed, nothing is removed.
+   */
   async prune(name: string, keep: Retention, facts?: RetentionFacts): Promise<void> {
     if (keep === "all") return;
     const all = await this.#list(this.#format);
@@ -102,10 +105,10 @@ export class BackupStore {
   }
 
   /**
-   * Writes the first intact backup of `candidates` to `file`, which appears only if that succeeds. A destination that
-   * fails is an error, and no reason to take an older backup.
+   * Writes the first intact backup of `candidates` to `file`, which appears only if that succeeds. It only falls back
+   * to an older backup if one is damaged. If the destination itself fails, it throws.
    * @param candidates From `list`.
-   * @param onDamaged Gets a sentence about each backup that is skipped.
+   * @param onDamaged Called with a message about each backup that is skipped.
    * @throws RefusedError backup_missing
    */
   async fetch(
@@ -141,8 +144,9 @@ export class BackupStore {
   }
 
   /**
-   * Deletes the backups of the previous secret, but only after it has read all of the current secret's newest backup.
-   * @returns how many it has deleted. @throws RefusedError backup_missing
+   * Deletes the backups of the previous secret, but only after it has read the current secret's newest backup in full.
+   * @returns how many it has deleted.
+   * @throws RefusedError backup_missing
    */
   async deletePrevious(): Promise<number> {
     const { previous } = this.#format;

@@ -1,9 +1,9 @@
 import type { Chunks } from "./destination.ts";
 
 /**
- * Cuts a stream into blocks. Only the last one may be short, and it is empty only if the stream is.
- * A block is overwritten when the next one is requested.
- * @param sizeOf The size in bytes of the block with this index.
+ * Cuts a stream into blocks. Only the last one may be short, and it is empty only if the stream is. A block is
+ * overwritten when the next one is requested.
+ * @param getBlockBytes Returns the size of the block with this index.
  */
 export async function* blocks(
   source: Chunks,

@@ -48,7 +48,10 @@ export class DirectoryDestination implements Destination {
   }
 }
 
-/** The first backup creates the directory, and another machine may remove a file at any time. */
+/**
+ * A missing path is normal: only the first backup creates the directory, and another machine may remove a file at any
+ * time.
+ */
 function ignoreMissing(error: unknown): undefined {
   if (codeOf(error) === "ENOENT") return undefined;
   throw error;

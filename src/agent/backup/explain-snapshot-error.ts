@@ -1,4 +1,4 @@
-/** Explains why a member has given no snapshot. */
+/** Explains why a member could not provide a snapshot. */
 import { toProblem } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { BackupError } from "./backup-error.ts";

@@ -2,9 +2,9 @@ import type { Destination } from "./destination.ts";
 import { DirectoryDestination } from "./directory-destination.ts";
 
 /**
- * Contacts nothing. Only a bucket loads the S3 library, which is large.
+ * Opens a destination without contacting it. The S3 library is large, so it is only loaded for a bucket.
  * @param location A directory or `s3://BUCKET/PREFIX`, as `destinationFlag` accepts it.
- * @param signal Ends the requests to a bucket.
+ * @param signal Aborts the requests to a bucket.
  */
 export async function openDestination(
   location: string,

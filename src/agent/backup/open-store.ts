@@ -9,7 +9,7 @@ export interface StoreAccess {
   readonly keys: BackupKeys;
 }
 
-/** Contacts nothing, and creates nothing. */
+/** Opens the store without contacting the destination or creating any file. */
 export async function openStore({ location, keys }: StoreAccess): Promise<BackupStore> {
   return new BackupStore(await openDestination(location), encryptedFormat(keys));
 }

@@ -1,4 +1,4 @@
-/** Finds out how far a cluster has come. */
+/** Reads a cluster's current revision and term. */
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 

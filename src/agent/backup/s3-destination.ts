@@ -18,11 +18,11 @@ import { openS3Client } from "./s3/open-s3-client.ts";
 
 /** One part is in memory at a time. S3 accepts 10,000 parts, so it rejects a backup above 156 GiB. */
 const PART_BYTES = 16 * 1024 * 1024;
-/** A longer listing fails, because a hostile server could send empty pages without end. */
+/** A longer listing fails, because a hostile server could send empty pages forever. */
 const PAGES_MAX = 1000;
 /** A longer listing fails. This is room for 100,000 backups. */
 const LISTING_BYTES_MAX = 64 * 1024 * 1024;
-/** A longer download fails, because no backup that we have stored is longer. */
+/** A longer download fails, because we cannot have stored a backup of that size. */
 const OBJECT_BYTES_MAX = 10_000 * PART_BYTES;
 /** A server may need several minutes to join the parts of a large upload. */
 const COMPLETION_STEPS = 15;
@@ -71,7 +71,7 @@ export class S3Destination implements Destination {
     let upload: (typeof object & { UploadId: string | undefined }) | undefined;
     try {
       for await (const { block, index, isLast } of blocks(content, () => PART_BYTES)) {
-        // A bucket with Object Lock requires a checksum, and every server knows this one.
+        // A bucket with Object Lock requires a checksum, and every server supports MD5.
         const body = { Body: block, ContentMD5: createHash("md5").update(block).digest("base64") };
         if (isLast && index === 0)
           return void (await s3.send(new PutObjectCommand({ ...object, ...body }), options));

@@ -7,21 +7,24 @@ const DAY_MS = 24 * HOUR_MS;
 const WEEK_MS = 7 * DAY_MS;
 /** Periods are in UTC, and are counted from the first Monday of 1970. */
 const MONDAY_MS = 4 * DAY_MS;
-/** Longer than the longest `--backup-interval`, so a cluster that still runs has stored a backup by then. */
+/** Longer than the longest `--backup-interval`, so a cluster that is still running stores a backup within this time. */
 const SILENCE_MS = WEEK_MS + DAY_MS;
 
 /** The facts that retention needs and that the listing does not show. */
 export interface RetentionFacts {
-  /** The clusters that it has replaced while a majority of their members was stopped, so that they cannot go on. */
+  /**
+   * The clusters that this cluster has replaced while a majority of their members was stopped. They cannot be running
+   * any more.
+   */
   readonly endedIds: readonly string[];
   /** The backups that an unfinished restore needs. */
   readonly heldNames: readonly string[];
 }
 
 /**
+ * Returns the backups to remove, oldest first, so that an interrupted removal leaves the newer ones.
  * @param listed All of the token's backups in the destination.
- * @param saved The one among them that this machine has just taken. Its time stands for the present.
- * @returns the oldest first, so that an interrupted removal leaves the newer ones.
+ * @param saved The listed backup that this machine has just taken. Its time is used as the current time.
  */
 export function selectExpired<Backup extends BackupInfo & { readonly name: string }>(
   listed: readonly Backup[],
@@ -41,7 +44,8 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
     saved,
     ...witnesses,
     ...history.filter(({ name }) => heldNames.includes(name)),
-    // Two machines that keep one backup would otherwise each remove the other's, and leave none.
+    // Always keep the newest. Otherwise two machines that each keep only one backup would remove each other's, and
+    // leave none.
     history[0],
     ...[saved, ...history.filter((backup) => backup !== saved)].slice(0, last),
     ...selectPerPeriod(history, saved.time, HOUR_MS, hourly),
@@ -52,9 +56,12 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
 }
 
 /**
- * Returns the backups of this cluster, and of the clusters that have ended before it. This cluster may be a copy whose
- * original still runs, so an earlier one has ended only if that is proven, or if it has long stopped taking backups.
- * @returns also this cluster's backups that show when it began, and since when the others are silent.
+ * Returns as `history` the backups that retention applies to: those of this cluster, and of the clusters that have
+ * ended before it. This cluster may be a copy whose original is still running, so an earlier cluster only counts as
+ * ended if that is proven, or if it has taken no backup for a long time.
+ *
+ * `witnesses` are the backups of this cluster that must be kept as evidence. They show when this cluster began, and
+ * since when each earlier cluster has been silent.
  */
 function selectHistory<Backup extends BackupInfo>(
   listed: readonly Backup[],
@@ -72,11 +79,11 @@ function selectHistory<Backup extends BackupInfo>(
     const witness = findWitness(last);
     if (witness === undefined) return false;
     if (endedIds.includes(last.clusterId) && witness === own[0]) return true;
-    // If there is a later cluster, the silent one may have become that.
+    // If a later cluster exists, the silent cluster may have been recovered into it, so its silence proves nothing.
     return earlier.length === others.length && saved.time - witness.time > SILENCE_MS;
   };
   const open = earlier.filter((last) => !hasEnded(last));
-  // The past of a cluster that may still run is that cluster's to remove.
+  // Spare the predecessors of a cluster that may still be running, because that cluster prunes them itself.
   const past = earlier.filter((last) => open.every(({ generation }) => generation < last.generation));
   const ids = new Set([saved, ...past].map(({ clusterId }) => clusterId));
   return {
@@ -86,9 +93,9 @@ function selectHistory<Backup extends BackupInfo>(
 }
 
 /**
- * Returns each cluster's newest backup in the present period, and in the last `count` earlier periods that have any.
- * Empty periods do not count, so neither a long outage nor a jump of the clock makes everything expire. Periods in
- * the future do not count either, and keep a backup each, because it may be this machine whose clock is wrong.
+ * Returns each cluster's newest backup in the current period, and in the last `count` earlier periods that have any.
+ * Empty periods do not count, so neither a long outage nor a jump of the clock makes everything expire. Periods in the
+ * future do not count either, but keep one backup each, because this machine's clock may be the wrong one.
  * @param history The newest comes first.
  */
 function selectPerPeriod<Backup extends BackupInfo>(

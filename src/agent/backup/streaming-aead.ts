@@ -17,7 +17,7 @@ const SEGMENT_BYTES = 1024 * 1024;
 
 const segmentBytes = (index: number): number => SEGMENT_BYTES - (index === 0 ? HEADER_BYTES : 0);
 
-/** @param context The associated data, which `decrypt` must get again. */
+/** Encrypts a stream. @param context The associated data. `decrypt` needs the same value. */
 export async function* encrypt(key: Uint8Array, context: string, plain: Chunks): AsyncGenerator<Uint8Array> {
   const header = randomBytes(HEADER_BYTES).fill(HEADER_BYTES, 0, 1);
   const parameters = segmentParameters(key, context, header);
@@ -29,7 +29,10 @@ export async function* encrypt(key: Uint8Array, context: string, plain: Chunks):
   }
 }
 
-/** Yields only authenticated bytes. They are complete once it returns. @throws RefusedError backup_damaged */
+/**
+ * Decrypts a stream. It yields only authenticated bytes, but only its return proves that the stream was complete.
+ * @throws RefusedError backup_damaged
+ */
 export async function* decrypt(key: Uint8Array, context: string, sealed: Chunks): AsyncGenerator<Uint8Array> {
   let parameters: ReturnType<typeof segmentParameters> | undefined;
   const sizeOf = (at: number): number => (at === 0 ? HEADER_BYTES : segmentBytes(at - 1));

@@ -4,13 +4,14 @@ import { holdLease } from "#wire/etcd/hold-lease.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 
 const CALL_TIMEOUT_MS = 5000;
-/** Another member takes over this long after the death of one that is taking a backup. */
+/** If a member dies while it takes a backup, another member can take over after this time. */
 const TURN_TTL_SECONDS = 10;
 
 /**
- * The turn is a lease with a fixed ID. Unlike a lock, it leaves no key in the backup and does not raise the revision.
- * The ID depends on the cluster's, so the lease inside a backup does not delay the cluster that is restored from it.
- * @returns a function that ends the turn, or undefined if another member has it.
+ * Tries to take the turn, which is a lease with a fixed ID. Unlike a lock, a lease leaves no key in the backup and does
+ * not raise the revision. The ID depends on the cluster ID, so the lease inside a backup does not delay a cluster that
+ * is restored from it.
+ * @returns a function that ends the turn, or undefined if another member holds it.
  */
 export async function takeTurn(
   member: MemberConnection,
@@ -22,11 +23,11 @@ export async function takeTurn(
   const grant = holdLease(caller, TURN_TTL_SECONDS, CALL_TIMEOUT_MS, (clusterId >> 1n) | 1n);
   try {
     const { lost, release } = await grant;
-    // After its expiry, the ID may be another member's.
+    // Do not revoke a lease that has expired, because another member may have taken the same ID since.
     return () => (lost.aborted ? Promise.resolve() : release());
   } catch (error) {
     if (error instanceof EtcdError && error.is("leaseExists")) return undefined;
-    // A full database grants no lease, and needs its backup all the more.
+    // A full database grants no leases, but urgently needs a backup, so go ahead without the turn.
     if (error instanceof EtcdError && error.is("noSpace")) return () => Promise.resolve();
     throw error;
   }

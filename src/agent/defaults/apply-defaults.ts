@@ -12,7 +12,7 @@ export interface MachineChoices {
   readonly tlsFolder: string;
 }
 
-/** @throws UsageError */
+/** Returns the command with the defaults filled in. @throws UsageError */
 export function applyDefaults(
   command: JoinCommand,
   { name, address, tlsFolder }: MachineChoices,
@@ -31,7 +31,10 @@ export function applyDefaults(
   return { ...command, etcd, config, settings: { ...command.settings, member, credentials } };
 }
 
-/** The shell may have an application's `ETCDCTL_` variables, so a user counts only if the member ignores common names. */
+/**
+ * Returns the credentials for the derived root certificate. The shell may have an application's `ETCDCTL_` variables,
+ * so the given user and password are only kept if the member does not take the user from the certificate.
+ */
 function toRootCredentials(given: Credentials, { clientTls }: MemberSettings, paths: TlsPaths): Credentials {
   return {
     ...given,
@@ -43,7 +46,10 @@ function toRootCredentials(given: Credentials, { clientTls }: MemberSettings, pa
   };
 }
 
-/** A proxy presents its own certificate to the members, on behalf of everybody whom it lets in. */
+/**
+ * Throws if a proxy would accept plain HTTP. A proxy presents its own certificate to the members on behalf of all its
+ * clients, so it would let everybody in.
+ */
 function rejectOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls }: MemberSettings): void {
   const plain = [...listenClientUrls, ...listenClientHttpUrls].find(({ scheme }) => scheme === "http");
   if (derivedTls.client && plain !== undefined)

@@ -1,4 +1,4 @@
-/** Asks the discovery service a question whose answer a start can do without. */
+/** Queries the discovery service for optional information, which a machine can also start without. */
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { isExpected } from "#lib/errors.ts";
 import type { TokenSettings } from "../member/agent-settings.ts";
@@ -7,7 +7,10 @@ import { openToken } from "../token/open-token.ts";
 
 const TIMEOUT_MS = 5000;
 
-/** @returns undefined if the service fails or is slow, or if the join URL is damaged. @throws the signal's reason. */
+/**
+ * Runs `query` with a timeout. Returns undefined if the service fails or is slow, or if the join URL is damaged.
+ * @throws the signal's reason.
+ */
 export function askService<T>(
   settings: TokenSettings,
   signal: AbortSignal,

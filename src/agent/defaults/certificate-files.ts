@@ -77,7 +77,8 @@ export class CertificateFiles {
     const paths = getTlsPaths(this.#folder);
     const keys = this.#keys;
     const files = new Map<string, string>();
-    // A common name would be a user's name. etcd's JSON gateway and the proxy present these on behalf of their callers.
+    // These certificates have no common name, because etcd would take it as the user name, and its JSON gateway and the
+    // proxy present them on behalf of their callers.
     const member = { organization: "quorate member", usages: ["server", "client"] } as const;
     if (this.#sides.peer) {
       const peer = new DerivedAuthority(key, "peer CA").issue(

@@ -3,14 +3,19 @@ import { withoutZone } from "#lib/ipv6-zone.ts";
 import { dialTarget } from "#wire/client/dial-target.ts";
 import type { MemberSettings } from "../member/agent-settings.ts";
 
-/** A Kubernetes node can have an address for each service, and TLS limits a certificate's size. The rest are left out. */
+/**
+ * Addresses beyond this number are left out, because a Kubernetes node can have one for each service, and TLS limits a
+ * certificate's size.
+ */
 const ADDRESSES_MAX = 128;
 
 export type CertificateHosts = Readonly<Record<"peer" | "server", readonly string[]>>;
 
 /**
- * etcd compares a peer's source address with its certificate, and any of the machine's addresses may be the source.
- * Clients that use SRV records check either the domain, or a record's target directly below it.
+ * Lists the hosts for the peer and the server certificate. Both get all of the machine's addresses, because etcd
+ * compares a peer's source address with its certificate, and any address may be the source. The server certificate also
+ * gets the domains, because clients that use SRV records check either the domain, or a record's target directly below
+ * it.
  */
 export function listCertificateHosts(
   member: Pick<MemberSettings, "advertisePeerUrls" | "advertiseClientUrls">,

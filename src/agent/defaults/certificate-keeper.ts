@@ -14,9 +14,15 @@ import type { StartContext } from "./find-address.ts";
 import { listLocalAddresses } from "./local-network.ts";
 
 const ROUND_MS = 5000;
-/** The pause between two questions for the domain. It doubles while the service fails, and is longest after an answer. */
+/**
+ * The pause between two queries for the token's domain. It doubles from `min` while the service fails, and is `max`
+ * after a success.
+ */
 const DOMAIN_MS = { min: 5000, max: 600_000 };
-/** A token keeps its earlier names, which applications may still use. Beyond this number, the oldest is dropped. */
+/**
+ * A token keeps its earlier domains, because applications may still use them. Beyond this number, the oldest is
+ * dropped.
+ */
 const DOMAINS_MAX = 4;
 
 export class CertificateKeeper {
@@ -40,7 +46,8 @@ export class CertificateKeeper {
 
   /**
    * Resolves once the files exist, and keeps them current until the signal aborts.
-   * @param hasData Such a member does not wait for the service, and makes do with the last start's files.
+   * @param hasData A member with data does not wait for the service, and uses the last start's files if it cannot issue
+   * new ones.
    * @throws EnvironmentError data_dir, or the errors of `readTokenKey`.
    */
   async start(hasData: boolean): Promise<void> {
@@ -52,7 +59,10 @@ export class CertificateKeeper {
     });
   }
 
-  /** etcd reads its CAs only once. With other secrets' files, it would go on trusting a secret that was taken away. */
+  /**
+   * Whether the member may start with the last start's files. They must come from the current secrets, because etcd
+   * reads its CAs only once, and would go on trusting a secret that has been removed.
+   */
   #canUseLastFiles(): boolean {
     const key = findTokenKey(this.#settings.token);
     return this.#files.isComplete && (key === undefined || this.#files.areFrom(key));
@@ -67,7 +77,7 @@ export class CertificateKeeper {
     }
   }
 
-  /** A service that fails, or that names no valid domain, cannot take the known one away. */
+  /** Asks the service for the tokens' domains. If it fails or returns no valid domain, the known domains stay. */
   async #learnDomain(): Promise<void> {
     if (!this.#settings.member.derivedTls.client) return;
     const { token } = this.#settings;
@@ -77,7 +87,7 @@ export class CertificateKeeper {
     this.#domainRetryMs = Math.min(2 * this.#domainRetryMs, DOMAIN_MS.max);
   }
 
-  /** @returns whether the service has answered. */
+  /** Adds a token's current domains to the record. Returns whether the service has responded. */
   async #askForDomains(token: TokenSettings): Promise<boolean> {
     const learnt = await askService(token, this.#context.signal, (opened) => opened.readDomains());
     if (learnt === undefined || token.name === undefined) return false;
@@ -127,7 +137,10 @@ export class CertificateKeeper {
   }
 }
 
-/** While the secret is being replaced, applications use both tokens' names. */
+/**
+ * Keeps the domains of the current token and of the previous one, because applications use both while the secret is
+ * being replaced.
+ */
 function selectDomains(known: DefaultsRecord["domains"], key: TokenKey): DefaultsRecord["domains"] {
   const tokens = new Set([key.token, key.previous?.token]);
   return Object.fromEntries(Object.entries(known).filter(([token]) => tokens.has(token)));

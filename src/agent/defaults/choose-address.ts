@@ -1,4 +1,7 @@
-/** Chooses the address that a machine advertises. The discovery service has no say, because it may be behind NAT. */
+/**
+ * Chooses the address that a machine advertises. We do not use the address that the discovery service sees, because NAT
+ * may lie in between.
+ */
 import { isIP } from "node:net";
 import type { Problem } from "#lib/errors.ts";
 import { Networks } from "#lib/networks.ts";
@@ -32,7 +35,7 @@ export type AddressChoice =
 const SET_ADDRESS =
   "set --address (QUORATE_ADDRESS) to an address, a network or an interface of this machine";
 
-/** @throws UsageError if `wanted` is an invalid network. */
+/** Chooses an address, or says why to wait or to give up. @throws UsageError if `wanted` is an invalid network. */
 export function chooseAddress(facts: AddressFacts): AddressChoice {
   const { wanted, local, last, isEarly } = facts;
   if (wanted !== "") return chooseWanted(facts);
@@ -95,7 +98,10 @@ function use(chosen: LocalAddress, reason: string): AddressChoice {
   return { type: "use", chosen, reason };
 }
 
-/** The kernel prefers a privacy address as the source, but the peers need one that lasts. */
+/**
+ * Returns the local address `source`, or a stable address on the same interface if `source` is temporary. The kernel
+ * prefers a privacy address as the source, but the peers need an address that lasts.
+ */
 function findStable(source: string | undefined, local: readonly LocalAddress[]): LocalAddress | undefined {
   const found = local.find(({ address }) => address === source);
   return found?.isTemporary ? findSibling(found, local) : found;

@@ -12,12 +12,12 @@ type Given = Pick<EtcdCommand, "readSetting" | "hasCertificate">;
 export interface Placement {
   /** The host to advertise. */
   readonly address: string;
-  /** Whether the member listens only there, and not on all addresses. */
+  /** Whether the member listens only on `address`, and not on all addresses. */
   readonly isExclusive: boolean;
 }
 
 export interface DefaultSettings {
-  /** Some may be set already, and then the operator's value counts. */
+  /** The operator may have set some of these already, and those values win. */
   readonly settings: SuppliedSettings;
   readonly derivedTls: MemberSettings["derivedTls"];
 }
@@ -33,7 +33,10 @@ type Side = typeof PEER;
 
 const WILDCARDS: ReadonlySet<string> = new Set(["", "0.0.0.0", "::"]);
 
-/** True without peer URLs, and with https peer URLs that have no certificate, because etcd could not start with those. */
+/**
+ * Whether the agent should supply defaults. It does so if there are no peer URLs, or if they are all https but have no
+ * certificate, because etcd could not start with those.
+ */
 export function wantsDefaults(given: Given): boolean {
   const urls = listPeerUrls(given);
   return urls.length === 0 || (urls.every(isHttps) && !given.hasCertificate(PEER.prefix));
@@ -44,12 +47,15 @@ export function listPeerUrls(given: Given): readonly ListenUrl[] {
   return [...readUrls(given, PEER.advertise), ...readUrls(given, PEER.listen)];
 }
 
-/** Returns the host that the operator's peer URLs name, which makes a choice unnecessary. */
+/** Returns the host in the operator's peer URLs. If there is one, the agent need not choose an address. */
 export function findGivenHost(given: Given): string | undefined {
   return listPeerUrls(given).find(({ host }) => !WILDCARDS.has(host))?.host;
 }
 
-/** @throws UsageError if a side has only a part of its own TLS settings. */
+/**
+ * Chooses the URLs, the certificates and the compaction.
+ * @throws UsageError if the operator's TLS settings for peers or for clients are incomplete.
+ */
 export function chooseSettings(given: Given, placement: Placement, paths: TlsPaths): DefaultSettings {
   const { address, isExclusive } = placement;
   const everywhere = isIP(address) === 6 ? "::" : "0.0.0.0";

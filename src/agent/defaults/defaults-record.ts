@@ -18,7 +18,10 @@ const DEFAULTS_RECORD = v.object({
 
 export type DefaultsRecord = v.InferOutput<typeof DEFAULTS_RECORD>;
 
-/** @returns undefined if the file is missing or damaged. The member's data then tells its name and address. */
+/**
+ * Reads the record. Returns undefined if the file is missing or damaged, and the name and address then come from the
+ * member's data.
+ */
 export function readDefaultsRecord(dataDir: string): DefaultsRecord | undefined {
   try {
     return v.parse(DEFAULTS_RECORD, JSON.parse(readFileSync(getRecordPath(dataDir), "utf8")));
@@ -27,7 +30,7 @@ export function readDefaultsRecord(dataDir: string): DefaultsRecord | undefined 
   }
 }
 
-/** Leaves the disk alone if nothing has changed. @throws EnvironmentError */
+/** Writes the record durably, unless it is unchanged. @throws EnvironmentError */
 export async function writeDefaultsRecord(dataDir: string, record: DefaultsRecord): Promise<void> {
   if (isDeepStrictEqual(record, readDefaultsRecord(dataDir))) return;
   await writeFileDurably(getRecordPath(dataDir), 0o600, [Buffer.from(`${JSON.stringify(record)}\n`)]);

@@ -1,4 +1,4 @@
-/** The certificates with which a dry run asks the cluster. They stay out of the data directory. */
+/** The temporary certificates with which a dry run queries the cluster. They stay out of the data directory. */
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,10 @@ import { CertificateFiles } from "./certificate-files.ts";
 import { listCertificateHosts } from "./certificate-hosts.ts";
 import { listLocalAddresses } from "./local-network.ts";
 
-/** A process that is killed leaves its files behind, so they expire. A day allows for a wrong time zone. */
+/**
+ * The certificates expire, because a process that is killed leaves its files behind. A whole day allows for a wrong
+ * time zone.
+ */
 const VALID_MS = 86_400_000;
 
 export class DryRunFiles {

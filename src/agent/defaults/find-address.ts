@@ -7,10 +7,10 @@ import { waitLog } from "../support/wait-log.ts";
 import { type AddressChoice, type AddressFacts, chooseAddress } from "./choose-address.ts";
 import { findDefaultSource, findSourceAddress, findUnlisted, listLocalAddresses } from "./local-network.ts";
 
-/** After this time, a machine makes do with what it has. It only keeps waiting if it has no address at all. */
+/** After this time, a machine chooses among the addresses that it has. It only keeps waiting if it has none at all. */
 const PATIENCE_MS = 30_000;
 const POLL_MS = 1000;
-/** No more routes are looked up. */
+/** Routes are looked up for at most this many peers. */
 const PEERS_MAX = 16;
 
 export interface AddressQuery extends Pick<AddressFacts, "wanted" | "last"> {
@@ -25,7 +25,7 @@ export interface StartContext {
   readonly isDry: boolean;
 }
 
-/** @throws EnvironmentError no_address, UsageError, or the signal's reason. */
+/** Finds the address to advertise. @throws EnvironmentError no_address, UsageError, or the signal's reason. */
 export async function findAddress(
   query: AddressQuery,
   { logger, signal, isDry }: StartContext,
@@ -59,7 +59,9 @@ async function collectFacts(
   return { wanted, local, last, towardsCluster, ofDefaultRoute, isEarly };
 }
 
-/** @returns undefined if the cluster has machines, but there is no route to any of them. */
+/**
+ * Returns the source address of the route to each peer, or undefined if there are peers but no route to any of them.
+ */
 async function findSources(peerUrls: readonly string[]): Promise<readonly string[] | undefined> {
   const hosts = peerUrls.flatMap((url) => dialTarget(url)?.host || []).slice(0, PEERS_MAX);
   const sources = await Promise.all(hosts.map(findSourceAddress));

@@ -13,7 +13,10 @@ const LOOKUP_MS = 2000;
 /** Source: Linux `include/uapi/linux/if_addr.h`. */
 const IFA_F = { temporary: 0x01, deprecated: 0x20, tentative: 0x40 };
 
-/** Leaves out link-local IPv6 addresses, which need a zone, and those that cannot be bound yet. */
+/**
+ * Lists this machine's addresses, except link-local IPv6 addresses, which need a zone, and addresses that cannot be
+ * bound yet.
+ */
 export function listLocalAddresses(): readonly LocalAddress[] {
   const allFlags = readIpv6Flags();
   return Object.entries(readInterfaces()).flatMap(([device, addresses = []]) =>
@@ -34,7 +37,10 @@ export async function findUnlisted(address: string): Promise<LocalAddress | unde
   return isLoopback || source === address ? { address, device: "", isLoopback } : undefined;
 }
 
-/** @param host An address or a name. @returns undefined if there is no route. */
+/**
+ * Returns the source address that the kernel would use to reach `host`, an address or a name. Undefined if there is no
+ * route.
+ */
 export async function findSourceAddress(host: string): Promise<string | undefined> {
   const family = isIP(host);
   if (family !== 0) return connect(family === 4 ? "udp4" : "udp6", host);

@@ -12,7 +12,7 @@ import type { JoinCommand } from "../member/read-join-command.ts";
 /** RFC 5280 §4.2.1.12. */
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
-/** Fills in only what the agent's own flags leave open. */
+/** Completes the command's credentials from etcd's settings. The agent's own flags take precedence. */
 export function withOwnCredentials(command: JoinCommand): JoinCommand {
   const { member, credentials: given } = command.settings;
   const credentials = {
@@ -23,9 +23,13 @@ export function withOwnCredentials(command: JoinCommand): JoinCommand {
   return { ...command, settings: { ...command.settings, credentials } };
 }
 
-/** etcd's CAs verify its callers. Its own certificate may come from another CA, such as one that the system trusts. */
+/**
+ * Finds the CA file that verifies the member's server certificate. etcd's trusted CAs are meant for its callers, so
+ * they only qualify if they have also issued that certificate, which may instead come from a CA that the system trusts.
+ */
 function findTrust({ clientTls, peerTls }: MemberSettings, { user }: Credentials): Partial<Credentials> {
-  // Nobody can verify automatic certificates. Whether a password may go to them is for the operator to say.
+  // Automatic certificates cannot be verified. Skip the verification, unless a password would be sent: that is the
+  // operator's decision.
   if (clientTls.certFile === "")
     return clientTls.autoTls && user === "" ? { insecureSkipTlsVerify: true } : {};
   const caFile = [clientTls.trustedCaFile, peerTls.trustedCaFile].find((each) =>
@@ -34,7 +38,10 @@ function findTrust({ clientTls, peerTls }: MemberSettings, { user }: Credentials
   return caFile === undefined ? {} : { cacert: resolve(caFile) };
 }
 
-/** A server's certificate is often not valid for clients, while a peer's must be. */
+/**
+ * Finds a key pair that the member accepts from a client. The server certificate is often not valid for client
+ * authentication, but the peer certificate has to be.
+ */
 function findIdentity({ clientTls, peerTls }: MemberSettings): Partial<Credentials> {
   const found = [clientTls, peerTls]
     .flatMap(listKeyPairs)
@@ -60,7 +67,7 @@ function readChain(file: string): readonly X509Certificate[] {
   try {
     return file === "" ? [] : certificatesIn(file, readCertificateFile(file));
   } catch (error) {
-    // The member says what is wrong with its files.
+    // Ignore an unusable file, because the member will report it when it starts.
     if (!isExpected(error)) throw error;
     return [];
   }

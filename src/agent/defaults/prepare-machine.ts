@@ -32,7 +32,10 @@ export interface PreparedMachine {
   readonly issue: () => Promise<void>;
 }
 
-/** Writes nothing to the data directory. @throws UsageError, EnvironmentError, or the signal's reason. */
+/**
+ * Chooses the name, the address and the other defaults. It writes nothing to the data directory.
+ * @throws UsageError, EnvironmentError, or the signal's reason.
+ */
 export async function prepareMachine(given: JoinCommand, context: StartContext): Promise<PreparedMachine> {
   const { etcd, settings } = given;
   if (!wantsDefaults(etcd)) return keepSettings(given, "etcd's settings have their own peer URLs");
@@ -103,7 +106,10 @@ async function readReportedPeers(token: SignedToken): Promise<readonly string[]>
   }
 }
 
-/** Both mistakes would otherwise show only as a member that never finds its place. */
+/**
+ * Warns if the secret has changed, or if there is data under another name. Either mistake would otherwise only show as
+ * a member that never manages to join.
+ */
 function warnOfMistakes({ etcd }: JoinCommand, past: Past, key: TokenKey | undefined, logger: Logger): void {
   const lastToken = past.hasData ? past.record?.token : undefined;
   // A machine that had two secrets may go back to the previous one.

@@ -18,13 +18,17 @@ export interface Past {
   readonly isPlain: boolean;
 }
 
-/** @throws EnvironmentError if the data is unreadable. */
+/**
+ * Reads the name and the address from the last start's record, or else from the member's data.
+ * @throws EnvironmentError if the data is unreadable.
+ */
 export function readPast(location: DataLocation): Past {
   const paths = dataPaths(location);
   const record = readDefaultsRecord(location.dataDir);
   const hasData = existsSync(paths.snapshots);
   if (record !== undefined || !hasData) {
-    // A founder has this folder, but no data yet, from the moment that it registers its name.
+    // A founding member must keep its name once it has registered it. From then on it has this folder, even before it
+    // has data.
     const name = existsSync(paths.member) ? record?.name : undefined;
     return { hasData, record, name, address: hasData ? record : undefined, isPlain: false };
   }

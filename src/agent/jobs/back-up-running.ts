@@ -19,16 +19,19 @@ import { closing } from "../support/closing.ts";
 export interface RunningBackupInput extends StoreAccess {
   readonly settings: AgentSettings;
   readonly identity: MemberIdentity;
-  /** From a linearizable read just before. The snapshot supplies the index, and may have a higher revision. */
+  /**
+   * Comes from a linearizable read just before the job. The snapshot supplies the index, and may have a higher
+   * revision.
+   */
   readonly info: BackupInfo;
-  /** The caller removes it, because this process may be killed. */
+  /** The caller removes this folder, because the job's process may be killed. */
   readonly workFolder: string;
 }
 
-/** The agent ends a job by killing it. */
+/** A signal that never aborts. A job needs no other, because the agent cancels a job by killing its process. */
 const NEVER = new AbortController().signal;
 
-/** Removes no older backup. @throws BackupError */
+/** Takes and stores the backup, without removing any older one. @throws BackupError */
 export async function backUpRunning(input: RunningBackupInput): Promise<ListedBackup> {
   const { info, settings, workFolder } = input;
   useNameServers(settings.nameServers);
@@ -48,7 +51,7 @@ async function takeSnapshot(input: RunningBackupInput, file: string): Promise<Da
   const sharesDisk = existsSync(location) && statSync(location).dev === statSync(workFolder).dev;
   const member = await connectToAnyUrl(input);
   return closing(member, NEVER, async () => {
-    // A stream does not log in by itself.
+    // A stream does not log in by itself, so make an ordinary call first.
     await readHead(member);
     return saveSnapshot(member, file, sharesDisk ? 2 : 1, NEVER);
   });

@@ -11,13 +11,16 @@ import { replayLog } from "../member/data/replay-log.ts";
 export interface StoppedBackupInput extends StoreAccess {
   readonly data: DataLocation;
   readonly workFolder: string;
-  /** That of the data's own cluster, so that every backup of the restored cluster counts as newer. */
+  /** The generation of the data's own cluster, so that every backup of the restored cluster counts as newer. */
   readonly generation: number;
   /** A revision that the cluster has committed. The backup may hold later ones too. */
   readonly revision: number;
 }
 
-/** Removes no older backup, because the restore may be about to use the oldest. @returns the backup's name. */
+/**
+ * Stores the backup and returns its name. It removes no older backup, because the restore may be about to use the
+ * oldest.
+ */
 export async function backUpStopped(input: StoppedBackupInput): Promise<string> {
   const { data, workFolder, generation, revision } = input;
   const store = await openStore(input);

@@ -11,7 +11,10 @@ export interface BuildInput extends Omit<BuildOptions, "source"> {
   readonly workFolder: string;
 }
 
-/** The log is replayed before the revision is raised, because transactions compare revisions. @returns the `leftIds`. */
+/**
+ * Stages the data. It replays the log before it raises the revision, because transactions in the log compare revisions.
+ * @returns the IDs of the members that had left.
+ */
 export function buildCluster(input: BuildInput): Promise<readonly string[]> {
   const { source, target, workFolder } = input;
   const stage = (path: string): Promise<readonly string[]> => stageCluster(path, target, input);

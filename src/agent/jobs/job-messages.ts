@@ -26,7 +26,7 @@ export interface JobRequest extends JobLimits {
   readonly input: unknown;
 }
 
-/** An Error object would lose its class and its fields between processes. */
+/** An error as plain data, because an Error object would lose its class and its fields between processes. */
 export type JobFailure =
   | ({ readonly type: "rejected" | "failed"; readonly code: ErrorCode } & Problem)
   | ({ readonly type: "backup" } & Pick<BackupError, "action" | "reason" | "advice">);

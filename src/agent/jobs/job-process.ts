@@ -30,7 +30,7 @@ async function respond(request: JobRequest): Promise<void> {
   const response = await run(request).catch((error: unknown) =>
     encodeFailure(explainDiskError("use the data directory", error)),
   );
-  // A process that is killed does not write its compile cache.
+  // Write the compile cache now, because the agent kills this process as soon as it has the response.
   flushCompileCache();
   process.send?.(response);
 }

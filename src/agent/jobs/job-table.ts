@@ -1,4 +1,7 @@
-/** The work that runs in a child process. A job loads only its own code, because a recovery waits for it. */
+/**
+ * The jobs that run in a child process. Each job loads only its own code, so that it starts quickly while a recovery
+ * waits for it.
+ */
 
 export const JOBS = {
   inspectData: () => import("../member/data/inspect-data.ts"),

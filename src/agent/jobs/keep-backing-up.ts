@@ -25,7 +25,10 @@ import { runJob } from "./run-job.ts";
 const LIST_TIMEOUT_MS = 300_000;
 /** A backup is abandoned after this long, or after the interval if that is longer. */
 const SAVE_TIMEOUT_MS = 3_600_000;
-/** A member that waits for its turn or for a quorum lists the backups only this often, because that takes a process. */
+/**
+ * A member that waits for its turn or for a quorum reuses its listing for this long, because each listing starts a
+ * process.
+ */
 const LISTING_KEPT_MS = 60_000;
 /** The schedule looks only at the newest backups. */
 const LISTED_MAX = 1000;
@@ -134,7 +137,7 @@ class MemberBackups implements BackupPort {
     };
     const timeoutMs = Math.max(SAVE_TIMEOUT_MS, backup.intervalMs);
     const step = { action: "store a backup", location: backup.to, timeoutMs };
-    // Each of the two checks the free space only for itself.
+    // A backup and a defragmentation must not overlap, because each checks the free space only for its own needs.
     if (this.#context.isDefragmenting)
       throw new EnvironmentError("cluster_unavailable", "this member is being defragmented");
     this.#context.isSavingBackup = true;
@@ -150,7 +153,10 @@ class MemberBackups implements BackupPort {
     }
   }
 
-  /** Reads the secret each time, because a wrong one may be corrected while the member runs. */
+  /**
+   * Returns the location and the keys. It reads the secret each time, because a wrong secret may be corrected while the
+   * member runs.
+   */
   #readAccess(): StoreAccess {
     const { backup, token } = this.#settings;
     // The previous secret's backups do not count, so a new secret gets its first backup at once.

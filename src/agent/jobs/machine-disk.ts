@@ -50,9 +50,15 @@ export interface MachineDiskOptions extends DataLocation {
 
 const LIST_TIMEOUT_MS = 10_000;
 const TRANSFER_TIMEOUT_MS = 3_600_000;
-/** More than a year of hourly backups. A longer listing fails, because a shortened one could hide the wanted backup. */
+/**
+ * Enough for more than a year of hourly backups. A longer listing fails, because truncating it could hide the wanted
+ * backup.
+ */
 const LISTED_MAX = 10_000;
-/** A replay holds an index of all revisions. With tiny values, that takes several times the room of the files. */
+/**
+ * A replay keeps an index of all revisions in memory. With tiny values, that index is several times as large as the
+ * files.
+ */
 const MEMORY_PER_STORED_BYTE = 6;
 
 export class MachineDisk implements Disk {
@@ -119,7 +125,7 @@ export class MachineDisk implements Disk {
       const location = locateAside(this.#own, folder);
       const data = await this.#inspect(location, signal).catch((error: unknown) => {
         signal.throwIfAborted();
-        // A process that has died says nothing about the data.
+        // If the job's process has died, that does not mean that the data is damaged.
         if (hasCode(error, "job_failed")) throw error;
         return {
           ...readIdentity(location),
@@ -197,7 +203,7 @@ export class MachineDisk implements Disk {
     const data = options.source.type === "data" ? this.#locate(options.source.folder) : undefined;
     const target = this.#staged;
     this.#prepareWork(target.dataDir, target.walDir);
-    // If the build finds damage, the next plan must see it too.
+    // Forget the cached inspection: if the build finds damage, the next plan must see it too.
     if (data !== undefined) this.#inspected.delete(data.dataDir);
     const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
     const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
@@ -250,7 +256,7 @@ export class MachineDisk implements Disk {
     return { location, keys: origin?.keys ?? deriveBackupKeys(openKey()) };
   }
 
-  /** @param outputs An earlier attempt may have left them. */
+  /** Creates the work folder, and removes the `outputs` that an earlier attempt may have left. */
   #prepareWork(...outputs: string[]): void {
     removeAll(outputs);
     onDisk("create a folder for the recovery", () => makeDirectory(this.#workFolder));

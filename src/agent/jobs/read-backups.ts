@@ -1,4 +1,4 @@
-/** The jobs that read a location of backups. They never write there, because it may be another cluster's. */
+/** The jobs that list and download backups. They never write to the location, because it may be another cluster's. */
 import { rmSync } from "node:fs";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { selectRelevant } from "../backup/backup-schedule.ts";
@@ -7,7 +7,8 @@ import { checkSnapshot } from "../member/data/scan-database.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 
 /**
- * Returns the newest `limit` backups, the newest first. With a `clusterId`, they are those that its schedule depends on.
+ * Returns the newest `limit` backups, newest first. With a `clusterId`, it only returns those that this cluster's
+ * schedule depends on.
  * @throws BackupError
  */
 export async function listBackups(

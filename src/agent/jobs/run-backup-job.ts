@@ -1,11 +1,17 @@
-/** Runs a job that talks to a location of backups, which may never answer, or answer without end. */
+/**
+ * Puts a timeout on a job that talks to a backup location, which may never respond, or may never finish its response.
+ */
 import { hasCode, toProblem } from "#lib/errors.ts";
 import { BackupError } from "../backup/backup-error.ts";
 import { closing } from "../support/closing.ts";
 
 const ADVICE = "check that the location works, and that this machine can reach it";
 
-/** @param action Follows "cannot". @throws BackupError if the job dies or takes too long; its own errors otherwise. */
+/**
+ * Runs the job.
+ * @param action The words after "cannot" in the error message.
+ * @throws BackupError if the job dies or takes too long, and otherwise the job's own errors.
+ */
 export async function runBackupJob<T>(
   {
     action,

@@ -18,7 +18,8 @@ export const JOB_MEMORY_MIB = 384;
 const OUTPUT_LENGTH_MAX = 1000;
 
 /**
- * Settles only when the process has ended. The input travels over the IPC channel, so it may hold secrets.
+ * Runs a job, and settles only when its process has ended. The input travels over the IPC channel, so it may hold
+ * secrets.
  * @throws the job's own error; EnvironmentError job_failed if its process dies; the signal's reason.
  */
 export async function runJob<Name extends keyof Jobs>(
@@ -40,7 +41,8 @@ export async function runJob<Name extends keyof Jobs>(
   child.stderr?.setEncoding("utf8").on("data", note);
   child.once("message", (message: JobResponse) => {
     response = message;
-    // Node can deadlock in `process.exit`, and a connection to a bucket could keep the process from ending by itself.
+    // Kill the child instead of waiting for it: Node can deadlock in `process.exit`, and a connection to a bucket could
+    // keep it alive.
     kill();
   });
   const request: JobRequest = { protocol: JOB_PROTOCOL, name, input, agentPid: process.pid, memoryMib };

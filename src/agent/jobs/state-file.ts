@@ -14,7 +14,11 @@ import { type AgentState, EMPTY_STATE } from "../rules/agent-state.ts";
 
 const FILE = "state.json";
 
-/** A damaged file is never taken for an empty one, because it may have kept a replaced member down. @throws EnvironmentError data_dir */
+/**
+ * Reads the state, which is empty if the file is missing. A damaged file is an error, because it may have said that
+ * this member was replaced and must not start.
+ * @throws EnvironmentError data_dir
+ */
 export function readStateFile(dataDir: string): AgentState {
   const path = join(agentFolder(dataDir), FILE);
   return onDisk("read the agent's state", () => {
@@ -31,7 +35,7 @@ export function readStateFile(dataDir: string): AgentState {
   });
 }
 
-/** Durable and atomic. @throws EnvironmentError data_dir */
+/** Writes the state durably and atomically. @throws EnvironmentError data_dir */
 export function writeStateFile(dataDir: string, state: AgentState): void {
   const folder = agentFolder(dataDir);
   const temporary = join(folder, `${FILE}.tmp`);

@@ -4,7 +4,7 @@ import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { JoinPolicy } from "../ports/machine.ts";
 import type { Credentials } from "./cluster-access.ts";
 
-/** They include the secret and a password, so they must stay out of logs and command lines. */
+/** These settings include the secret and a password, so they must stay out of logs and command lines. */
 export interface AgentSettings {
   readonly member: MemberSettings;
   /** For the member API. */
@@ -15,7 +15,7 @@ export interface AgentSettings {
   readonly agentPort: number | undefined;
   readonly backup: BackupSettings;
   readonly token: TokenSettings;
-  /** A process applies them with `useNameServers`. */
+  /** Each process has to apply these with `useNameServers`. */
   readonly nameServers: NodeConfig["nameServers"];
 }
 
@@ -42,7 +42,7 @@ const MEMBER_FIELDS = [
 export interface MemberSettings extends Pick<NodeConfig, (typeof MEMBER_FIELDS)[number]> {
   /** The database size at which writes are rejected. Without a quota it is huge but finite, because JSON has no infinity. */
   readonly quotaBytes: number;
-  /** The sides whose certificates the agent has issued from the secret. */
+  /** Whether the agent has issued the peer and the client certificates from the secret. */
   readonly derivedTls: { readonly peer: boolean; readonly client: boolean };
 }
 
@@ -54,9 +54,9 @@ export interface BackupSettings {
 }
 
 export interface TokenSettings {
-  /** Unchecked. Undefined if it is in `secretFile`. */
+  /** Not validated yet. Undefined if the join URL is in `secretFile`. */
   readonly joinUrl: string | undefined;
-  /** Unchecked. Set while the secret is being replaced. */
+  /** Not validated yet. Set while the secret is being replaced. */
   readonly previousJoinUrl?: string | undefined;
   /** The token, once `pinToken` has run. Empty if the join URL is damaged and the machine remembers no token. */
   readonly name?: string | undefined;

@@ -15,9 +15,15 @@ export interface DiscoverySources {
 }
 
 export interface Discovery {
-  /** Unchecked, and secret if it is a join URL. Undefined if it is in `--secret-file`, and empty if there is none. */
+  /**
+   * The URL, not validated yet, and secret if it is a join URL. Undefined if it is in `--secret-file`, and empty if
+   * there is none.
+   */
   readonly text: string | undefined;
-  /** Also true for a damaged join URL, which must not found a cluster on the service's word. */
+  /**
+   * Also true for a damaged join URL. Treated as an open token, it would let the service alone decide to found a
+   * cluster.
+   */
   readonly hasJoinUrl: boolean;
   readonly source: "flag" | "file" | "variable" | "etcd";
 }
@@ -31,7 +37,7 @@ export function chooseDiscovery({
 }: DiscoverySources): Discovery {
   if (flag !== "") return { source: "flag", text: flag, hasJoinUrl: isSigned(flag) };
   if (secretFile !== "") return { source: "file", text: undefined, hasJoinUrl: true };
-  // A shell may have exported the variable for another cluster.
+  // etcd's explicit discovery wins over the variable, which the shell may have exported for another cluster.
   if (variable !== "" && !isEtcdExplicit) return { source: "variable", text: variable, hasJoinUrl: true };
   return { source: "etcd", text: etcd, hasJoinUrl: isSigned(etcd) };
 }

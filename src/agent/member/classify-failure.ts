@@ -4,11 +4,11 @@ import { WrongMemberError } from "#wire/etcd/member-connection.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { Failure } from "../rules/explain-failure.ts";
 
-/** The wording of Go and OpenSSL. A gRPC status carries nothing else of a failed handshake. */
+/** Matches the TLS errors of Go and OpenSSL. After a failed handshake, a gRPC status has only this text to go by. */
 const TLS_FAILURE = /\b(?:x509|tls): |(?:^| )certificate\b|SSL alert number/;
 const WILDCARD_URL = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):/;
 
-/** @param error From a gRPC call to the client URL `url`. */
+/** Classifies the error of a gRPC call to the client URL `url`. */
 export function classifyClientFailure(error: unknown, url?: string): Failure {
   const message = messageOf(error);
   const text = url === undefined ? message : `${url}: ${message}`;
@@ -18,7 +18,7 @@ export function classifyClientFailure(error: unknown, url?: string): Failure {
   return { cause: isWrong ? "wrong-address" : "unreachable", text };
 }
 
-/** @param error From `requestMember`, whose cause is the socket's error. */
+/** Classifies an error from `requestMember`, whose cause is the socket's error. */
 export function classifyPeerFailure(error: unknown): Failure {
   const isTls = error instanceof Error && TLS_FAILURE.test(messageOf(error.cause));
   return { cause: isTls ? "peer-certificate" : "unreachable", text: messageOf(error) };

@@ -1,4 +1,4 @@
-/** The credentials for the member API, and the rules for where they may go. */
+/** The credentials for the member API, and the rules for where they may be sent. */
 
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -34,7 +34,7 @@ export interface ClusterAccess extends ConnectionOptions {
   readonly allowsClient: (url: string) => boolean;
 }
 
-/** The access of a command that runs away from the members, and so has no peer certificate. */
+/** The access of a command that does not run on a member's machine, and so has no peer certificate. */
 export type OperatorAccess = Pick<ClusterAccess, "user" | "tls" | "allowsClient">;
 
 /** Reads the `ETCDCTL_` variables. @throws UsageError */
@@ -42,7 +42,7 @@ export function credentialsIn(environment: Environment): Credentials {
   return parseFlags({ ACCESS_FLAGS }, [], environment).values;
 }
 
-/** @throws UsageError, or EnvironmentError for an unusable file. */
+/** Opens the TLS files and parses the user. @throws UsageError, or EnvironmentError for an unusable file. */
 export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "user" | "tls"> {
   const { cacert, cert, key, insecureSkipTlsVerify } = credentials;
   if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
@@ -51,8 +51,10 @@ export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "use
 }
 
 /**
+ * Like `openClientAccess`, but also makes sure that a password only goes to verified members, unless
+ * `--insecure-transport` is set.
  * @param verifiesPeers Whether the client URLs come from members that a peer CA has verified.
- * @throws the errors of `clientAccess`.
+ * @throws the errors of `openClientAccess`.
  */
 export function operatorAccess(credentials: Credentials, verifiesPeers = false): OperatorAccess {
   const { cacert, insecureSkipTlsVerify, insecureTransport } = credentials;
@@ -71,18 +73,21 @@ export function operatorAccess(credentials: Credentials, verifiesPeers = false):
   return { user, tls, allowsClient: (url) => !needsClientTls || isSecure(url) };
 }
 
-/** @throws the errors of `clientAccess`. */
+/**
+ * Opens a member's access to the client URLs and the peer URLs of its cluster.
+ * @throws the errors of `openClientAccess`.
+ */
 export function clusterAccess(
   member: Pick<NodeConfig, "peerTls" | "advertisePeerUrls">,
   credentials: Credentials,
 ): ClusterAccess {
   const peer = member.peerTls;
   const hasPeerTls = member.advertisePeerUrls.every(isSecure);
-  // The system's authorities do not count, because anybody can get a certificate from them.
+  // The system's CAs do not count, because anybody can get a certificate from them.
   const verifiesPeers = hasPeerTls && peer.trustedCaFile !== "" && !isAutomatic(peer);
   return {
     ...operatorAccess(credentials, verifiesPeers),
-    // A proxy is meant for the discovery service or the bucket. The members reach each other directly.
+    // An HTTP proxy is meant for the discovery service or the bucket. The members reach each other directly.
     ignoresHttpProxy: true,
     peerTls: openTlsFiles(
       {

@@ -51,7 +51,7 @@ export class DerivedAuthority {
     this.#crossCertificate = previous === undefined ? "" : issueCertificate(request, FOREVER, previous);
   }
 
-  /** @param request Without a key, it gets a new one. */
+  /** Issues a certificate. If the request has no key, a new key is generated. */
   issue(request: Omit<CertificateRequest, "key"> & { readonly key?: KeyObject }, period = FOREVER): Identity {
     const key = request.key ?? generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
     return {
@@ -61,7 +61,7 @@ export class DerivedAuthority {
     };
   }
 
-  /** Whether these are the CAs that an identity trusts, no more and no fewer. */
+  /** Whether `authorities` are exactly the CAs that an identity from `issue` trusts. */
   matches(authorities: readonly X509Certificate[]): boolean {
     return (
       authorities.length === this.#trusted.length &&
@@ -89,7 +89,8 @@ function signItself(request: CertificateRequest): Issuer {
 }
 
 function toPrivateKey(seed: Buffer): KeyObject {
-  // A private key lies between 1 and the order minus 1, which one seed in four billion does not.
+  // A private key must lie between 1 and the order minus 1. One seed in four billion does not, so reduce it into that
+  // range.
   const scalar = (BigInt(`0x${seed.toString("hex")}`) % (P256_ORDER - 1n)) + 1n;
   const bytes = Buffer.from(scalar.toString(16).padStart(2 * COORDINATE_BYTES, "0"), "hex");
   const curve = createECDH("prime256v1");

@@ -31,14 +31,19 @@ export interface Launch {
 /** Settings that the agent adds to the operator's, by flag name. */
 export type SuppliedSettings = Readonly<Record<string, string | boolean>>;
 
-/** The settings that matter for joining or for a proxy. Only etcd checks the others, because they vary by release. */
+/**
+ * The settings that the agent reads, because they matter for joining or for a proxy. It leaves the others for etcd to
+ * check, because they vary by release.
+ */
 const READ =
   /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 const DISCOVERY_KINDS = ["discovery", "discovery-srv", "discovery-token"];
-/** A cluster that was adopted may still have the settings that it began with. */
+/**
+ * Other ways to bootstrap. A join URL overrides them, because an adopted cluster may still have its original settings.
+ */
 const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
-/** The flags of `quorate join` that may also stand among etcd's settings. */
+/** The flags of `quorate join` that may also appear among etcd's settings. */
 const AGENT_FLAGS: FlagTable = Object.fromEntries(
   Object.entries(flagsOf(JOIN_FLAGS)).filter(
     ([name]) => AGENT_FLAG_NAMES.includes(name) || name === "discovery-fallback",
@@ -46,12 +51,15 @@ const AGENT_FLAGS: FlagTable = Object.fromEntries(
 );
 /** All flags that a wrapped command may have. */
 export const WRAPPED_FLAGS: FlagTable = { ...NODE_FLAGS, ...AGENT_FLAGS };
-/** Takes the place of a join URL, which etcd's parser rejects. The parser only needs to know that there is discovery. */
+/**
+ * A placeholder for a join URL, which etcd's parser would reject. The parser only needs to know that there is
+ * discovery.
+ */
 const STAND_IN_URL = "https://discovery.invalid/token";
-/** The dialect of etcd's YAML library. */
+/** Options that make our YAML library parse like etcd's. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 
-/** A flag with its value, or any other single word, whose name is empty. */
+/** A flag with its value, or any other single word. Such a word has an empty name. */
 interface Argument {
   readonly name: string;
   readonly value: string;
@@ -59,7 +67,10 @@ interface Argument {
 }
 
 export class EtcdCommand {
-  /** Its `discovery` is safe to show. For a join URL it is the token's page, or empty if the URL is damaged or in a file. */
+  /**
+   * The parsed settings. `config.discovery` is safe to show: for a join URL it is the token's page, or empty if the URL
+   * is damaged or in a file.
+   */
   readonly config: NodeConfig;
   readonly discovery: Discovery;
   /** The flags of `quorate join` that are among etcd's settings. */
@@ -72,10 +83,17 @@ export class EtcdCommand {
   readonly #file: EtcdFile | undefined;
   readonly #supplied: SuppliedSettings;
   readonly #rebuild: (supplied: SuppliedSettings) => EtcdCommand;
-  /** Whether `--force-new-cluster` is set beside a join URL. It would remove the other members at every start. */
+  /**
+   * Whether `--force-new-cluster` is set together with a join URL. We then drop the flag, because it would remove the
+   * other members at every start.
+   */
   readonly #isForced: boolean;
 
-  /** @param own The flags of `quorate join`, which override etcd's settings. @throws RefusedError */
+  /**
+   * Parses the command.
+   * @param own The flags of `quorate join`, which override etcd's settings.
+   * @throws RefusedError
+   */
   constructor(
     { argv, environment }: Launch,
     own: JoinUrlFlags,
@@ -114,13 +132,16 @@ export class EtcdCommand {
     this.#isForced = this.config.forceNewCluster && hasJoinUrl;
   }
 
-  /** Whether a side has a certificate file or automatic TLS. @param prefix `peer-`, or empty for the clients' side. */
+  /**
+   * Whether a certificate file or automatic TLS is set.
+   * @param prefix `peer-` for the peer port, or empty for the client port.
+   */
   hasCertificate(prefix: string): boolean {
     const isAutomatic = /^(?:1|t|true)$/i.test(this.readSetting(`${prefix}auto-tls`));
     return isAutomatic || this.readSetting(`${prefix}cert-file`) !== "";
   }
 
-  /** Returns the command with those of the settings that the operator has not set. Empty ones are skipped. */
+  /** Returns the command with `settings` added, except those that are empty or that the operator has already set. */
   supply(settings: SuppliedSettings): EtcdCommand {
     const missing = Object.entries(settings).filter(
       ([name, value]) => value !== "" && this.readSetting(name) === "",
@@ -129,9 +150,11 @@ export class EtcdCommand {
   }
 
   /**
-   * etcd ignores discovery in a file once it has data. So a file is copied only if it has a secret, which etcd would
-   * log, or a setting that the member would reject, or if the agent has supplied settings.
-   * @param folder Receives the copy, unless its disk is full, which must not prevent a start.
+   * Returns the command line for a member that has data. etcd then ignores any discovery settings in its configuration
+   * file. So the file is only copied if it has a secret, which etcd would log, or a setting that the member must not
+   * get, or if the agent has supplied settings.
+   * @param folder Receives the copy. If its disk is full, the copy goes to a temporary folder, so that the member still
+   * starts.
    */
   forRestart(folder: string): Launch {
     const hasJoinUrl = isSigned(this.readSetting("discovery"));
@@ -145,7 +168,11 @@ export class EtcdCommand {
     }
   }
 
-  /** @param folder Receives the changed copy of a configuration file. @throws EnvironmentError */
+  /**
+   * Returns the member's command line with `settings` added.
+   * @param folder Receives the changed copy of a configuration file.
+   * @throws EnvironmentError
+   */
   withSettings(settings: Readonly<Record<string, string>>, folder: string): Launch {
     const keeps = (name: string): boolean =>
       isForMember(name) && !(this.#isForced && name === "force-new-cluster");
@@ -153,7 +180,7 @@ export class EtcdCommand {
     if (file === undefined) return withoutAgentVariables(this.#edit(keeps, settings));
     const path = resolve(folder, "etcd-settings.yaml");
     try {
-      // The copy from the last start still serves on a full disk.
+      // Skip the write if the last start's copy is unchanged, so that this also works on a full disk.
       if (!existsSync(path) || readFileSync(path, "utf8") !== file)
         writeFileSync(path, file, { mode: 0o600 });
     } catch (cause) {
@@ -168,8 +195,9 @@ export class EtcdCommand {
   }
 
   /**
-   * The parser rejects https without a certificate, but with a join URL the agent may still supply one. Automatic TLS
-   * stands in for it here. If none is supplied, the member's trial start reports that.
+   * Parses the settings that `reads` selects. The parser rejects https without a certificate, but with a join URL the
+   * agent may still supply one, so we pretend that automatic TLS is on. If no certificate is supplied in the end, the
+   * member's trial start reports that.
    */
   #parse(reads: (name: string) => boolean, given: SuppliedSettings): NodeConfig {
     const lacksCertificate = (prefix: string): boolean =>
@@ -207,7 +235,10 @@ export class EtcdCommand {
     });
   }
 
-  /** etcd logs its settings, and some of them go to the service or to a name server. */
+  /**
+   * Throws if the secret is in any other setting, because etcd logs its settings, and sends some of them to the service
+   * or to a name server.
+   */
   #rejectStraySecret(): void {
     const names = [...(this.#file?.keys() ?? Object.keys(WRAPPED_FLAGS))];
     const settings = names.map((name) => ({ name, words: [this.readSetting(name)] }));
@@ -241,7 +272,10 @@ export class EtcdCommand {
     return given?.value ?? this.#environment[variableName(name, ETCD_PREFIX)] ?? "";
   }
 
-  /** A setting also removes its flag, because etcd refuses to start with both a flag and its variable. */
+  /**
+   * Keeps the arguments and variables that `keeps` selects, and adds `settings` as variables. It removes their flags,
+   * because etcd does not start if both a flag and its variable are set.
+   */
   #edit(keeps: (name: string) => boolean, settings: SuppliedSettings): Launch {
     const kept = this.#arguments.filter(({ name }) => keeps(name) && !Object.hasOwn(settings, name));
     const variables = Object.entries(this.#environment).filter(([variable]) => keeps(toFlagName(variable)));
@@ -262,7 +296,7 @@ function findPageUrl(joinUrl: string): string {
   try {
     return requireJoinUrl(joinUrl).url;
   } catch {
-    // `readTokenKey` reports the damage when the key is needed, because a member with data starts without it.
+    // A member with data starts even with a damaged join URL. `readTokenKey` reports the damage once the key is needed.
     return "";
   }
 }
@@ -292,7 +326,10 @@ function toFlagName(variable: string): string {
     : "";
 }
 
-/** The value of an unknown flag becomes a word of its own, which is passed on as well. */
+/**
+ * Groups the words into flags with their values. The value of an unknown flag becomes an argument of its own, and is
+ * passed on as well.
+ */
 function splitArguments(argv: readonly string[]): readonly Argument[] {
   const unread = [...argv];
   const all: Argument[] = [];

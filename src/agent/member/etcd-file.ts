@@ -1,4 +1,7 @@
-/** Reads and changes the settings in etcd's configuration file by their flags' names, although some are nested there. */
+/**
+ * Reads and changes the settings in etcd's configuration file by their flag names, including those that the file nests
+ * in a section.
+ */
 import { FILE_KEYS } from "#etcd/config/node-file.ts";
 
 /** The top-level keys, in lower case. */
@@ -19,12 +22,15 @@ export function addFileSettings(file: EtcdFile, settings: Readonly<Record<string
   return changed;
 }
 
-/** Go ignores the case of keys. */
+/** Turns a YAML mapping into a map with lower-case keys, because Go ignores their case. */
 export function toSection(value: unknown): EtcdFile {
   return new Map(Object.entries(value ?? {}).map(([key, inner]) => [key.toLowerCase(), inner]));
 }
 
-/** Only the TLS sections matter here. The agent removes the discovery section as a whole. */
+/**
+ * Maps a flag name to its key in the file. Only the TLS sections matter here, because the agent removes the discovery
+ * section as a whole.
+ */
 function toKeys(name: string): readonly [outer: string, inner: string | undefined] {
   const [, outer = name, inner] = /^(\w+-transport-security): (.+)/.exec(FILE_KEYS.get(name) ?? "") ?? [];
   return [outer, inner];

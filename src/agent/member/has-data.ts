@@ -1,4 +1,4 @@
-/** Quick looks at a data directory, for a member without a join URL. */
+/** Quick checks of a data directory, for a member without a join URL. */
 import { existsSync, readdirSync } from "node:fs";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
@@ -11,7 +11,7 @@ export function hasData(folders: Folders): boolean {
   return hasMemberData(folders);
 }
 
-/** etcd and the node both create their database before they can vote. */
+/** Whether the member may have voted. etcd and the node both create their database before they can vote. */
 export function mayHaveVoted(folders: Folders): boolean {
   const { snapshots } = dataPaths(folders);
   return existsSync(snapshots) && readdirSync(snapshots).length > 0;

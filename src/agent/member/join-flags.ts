@@ -79,7 +79,8 @@ export const JOIN_FLAGS = {
       "",
       "ADDRESS",
     ),
-    // etcd has variables for these two, and QUORATE_DATA_DIR names the discovery service's directory.
+    // These two flags have no QUORATE_ variable: etcd has its own, and QUORATE_DATA_DIR already names the discovery
+    // service's directory.
     name: withoutVariable(
       text(
         "member's name, unless etcd has one, for example in ETCD_NAME; defaults to the host name",

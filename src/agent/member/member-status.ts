@@ -20,7 +20,7 @@ import { OwnPort, type PortAnswer, type PortFailure } from "./own-port.ts";
 import { toReportedMember } from "./read-cluster.ts";
 
 const TIMEOUT_MS = 800;
-/** For `/version`, which tells a busy member from one that serves no clients yet. */
+/** The timeout for `/version`, which we request to tell a busy member from one that does not serve clients yet. */
 const VERSION_TIMEOUT_MS = 200;
 const METRICS_BYTES_MAX = 4 * 1024 * 1024;
 const STALLED: Problem = {
@@ -29,7 +29,7 @@ const STALLED: Problem = {
 };
 
 interface OwnMember {
-  /** Changes with the files in the log's folder. */
+  /** Changes whenever a file is added to or removed from the WAL folder, or the folder is replaced. */
   readonly logVersion: string;
   readonly identity: Metadata;
   readonly client: OwnPort;
@@ -39,7 +39,10 @@ interface OwnMember {
 /** The connections are kept between calls. They close when they are idle, and do not keep the process alive. */
 const ownMembers = new WeakMap<AgentSettings, OwnMember>();
 
-/** Takes about a second at most, and never rejects. Pass the same `settings` object each time. */
+/**
+ * Reads the member's status. It takes about a second at most, and never rejects. Pass the same `settings` object each
+ * time, so that the connections are reused.
+ */
 export async function readMemberStatus(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
   const status = await askMember(settings, signal).catch(
     (error: unknown): MemberStatus => ({ role: "unknown", fault: toProblem(error) }),
@@ -52,7 +55,8 @@ async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<
   const own = findOwnMember(settings);
   if (own === undefined) return { role: "starting" };
   const { clusterId, nodeId } = own.identity;
-  // `--host-whitelist` need not list the address that the agent dials.
+  // Send an advertised host as the Host header, because `--host-whitelist` may not list the address that the agent
+  // dials.
   const advertised = settings.member.advertiseClientUrls.map(dialTarget).find((target) => target?.host);
   const host = advertised === undefined ? "localhost" : hostHeaderOf(advertised);
   const askPeerPort = (): Promise<PortAnswer<ClusterMembers>> =>
@@ -61,7 +65,8 @@ async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<
     own.client.request((url, options) => readMetrics(url, host, nodeId, options), TIMEOUT_MS, signal),
     askPeerPort(),
   ]);
-  // A starting etcd holds the metrics back until it is ready. Until then it lists its --initial-cluster, without learners.
+  // A starting etcd delays its metrics until it is ready, and meanwhile lists only its --initial-cluster, without
+  // marking learners. If our list is from that phase, read it again.
   const isUnpublished =
     early.type === "answer" &&
     early.value.members.some(({ id, clientUrls }) => id === formatId(nodeId) && clientUrls.length === 0);
@@ -69,7 +74,8 @@ async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<
   const cluster = members.type === "answer" ? members.value : undefined;
   if (metrics.type === "answer") return { ...metrics.value, cluster };
   if (metrics.type === "failed") {
-    // `/members` does not say who answers, so it counts only if the client port has not shown another program.
+    // `/members` does not say which member responds, so ignore it if the client port has turned out to belong to
+    // another program.
     const isStranger = metrics.error.code === "wrong_address";
     return { role: "unknown", fault: describeFailure(metrics), cluster: isStranger ? undefined : cluster };
   }
@@ -81,7 +87,10 @@ async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<
     : { role: "starting", cluster };
 }
 
-/** Reads the IDs again only if the data may have been replaced. @returns undefined until the member has a log. */
+/**
+ * Returns the member's IDs and ports, or undefined until it has a log. It reads the IDs again only if the data may have
+ * been replaced.
+ */
 function findOwnMember(settings: AgentSettings): OwnMember | undefined {
   const { wal } = dataPaths(settings.member);
   const folder = statSync(wal, { throwIfNoEntry: false });
@@ -109,7 +118,7 @@ function openPorts({ member, credentials }: AgentSettings): Pick<OwnMember, "cli
   };
 }
 
-/** The agent presents the member's own peer certificate there. */
+/** Returns a client for the member's peer port, which presents the member's own peer certificate. */
 export function openPeerPort({ listenPeerUrls, advertisePeerUrls, peerTls }: MemberSettings): OwnPort {
   return new OwnPort(listenPeerUrls, advertisePeerUrls, [toKeyPair(peerTls)]);
 }
@@ -124,7 +133,8 @@ async function readMetrics(
   id: bigint,
   options: MemberRequestOptions,
 ): Promise<MemberStatus> {
-  // etcd sends a plain page in many small pieces, which cost the agent more than unpacking does.
+  // Ask for gzip, because etcd sends an uncompressed page in many small pieces, which cost the agent more than
+  // decompressing does.
   const request = {
     method: "GET",
     path: "/metrics",

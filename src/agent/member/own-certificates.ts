@@ -9,7 +9,7 @@ import { certificateFaults } from "#wire/pki/certificate-faults.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
 import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
 
-/** @returns undefined if the member has no readable certificate. */
+/** Returns the member's certificate that expires first, or undefined if it has no readable certificate. */
 export function findFirstExpiry(member: MemberSettings): MemberStatus["certificate"] {
   const periods = readCertificates(listFiles(member)).map(({ file, certificate }) => ({
     file,
@@ -46,7 +46,7 @@ function readCertificates(files: readonly string[]): { file: string; certificate
     try {
       return file === "" ? [] : [{ file, certificate: new X509Certificate(readFileSync(file)) }];
     } catch {
-      // The file may be in the middle of a renewal, and the member logs one that it cannot use.
+      // Skip the file. It may be in the middle of a renewal, and the member itself logs a file that it cannot use.
       return [];
     }
   });

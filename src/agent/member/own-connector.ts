@@ -1,4 +1,4 @@
-/** Connects the work beside a member to that member. */
+/** Connects the agent's background tasks to their own member. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MemberConnection, type MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { explainFailure } from "../rules/explain-failure.ts";
@@ -8,8 +8,8 @@ import { clusterAccess } from "./cluster-access.ts";
 import { findInvalidCertificate } from "./own-certificates.ts";
 
 /**
- * Each call of the result takes the member's next URL, and reads renewed certificates.
- * It throws EnvironmentError cluster_unavailable or learner_not_ready, or RefusedError join_denied.
+ * Returns a function that connects to the member. Each call tries the member's next URL, and picks up renewed
+ * certificates. It throws EnvironmentError cluster_unavailable or learner_not_ready, or RefusedError join_denied.
  */
 export function ownConnector(
   settings: AgentSettings,
@@ -25,7 +25,8 @@ export function ownConnector(
       throw new RefusedError("join_denied", "no client URL of this member has TLS for the password", {
         advice: "add an https URL to --advertise-client-urls",
       });
-    // An advertised URL may lead to another member, or even to another cluster.
+    // The connection checks the identity, because an advertised URL may lead to another member, or even to another
+    // cluster.
     const connection = new MemberConnection(url, { ...access, identity });
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);

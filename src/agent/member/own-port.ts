@@ -1,4 +1,4 @@
-/** Sends HTTP requests to one kind of port of this machine's member, and never to another machine. */
+/** Sends HTTP requests to the client port or the peer port of this machine's member, and never to another machine. */
 import { networkInterfaces } from "node:os";
 import { codeOf, type EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
@@ -12,7 +12,7 @@ import type { ClientTls } from "#wire/pki/tls.ts";
 
 /** A connection is kept for this long, because a TLS handshake costs more than the request. */
 const IDLE_MS = 30_000;
-/** No more of the machine's addresses are tried. */
+/** At most this many of the machine's addresses are tried. */
 const ADDRESSES_MAX = 8;
 const WILDCARDS: ReadonlySet<string> = new Set(["", "0.0.0.0", "::"]);
 const NOT_LISTENING: ReadonlySet<string> = new Set(["ECONNREFUSED", "ENOENT"]);
@@ -40,7 +40,10 @@ export class OwnPort {
   /** The route that last worked comes first. */
   #routes: readonly Route[];
 
-  /** @param keyPairs The client certificates to try, in order. Those without a file are skipped. */
+  /**
+   * Prepares one route for each local URL and client certificate.
+   * @param keyPairs The client certificates to try, in order. Those without a file are skipped.
+   */
   constructor(
     listenUrls: readonly ListenUrl[],
     advertised: readonly string[],
@@ -58,9 +61,9 @@ export class OwnPort {
   }
 
   /**
-   * Tries one route after the other. The server's certificate need not name a local address, so it is not verified:
-   * `send` must send no password, and must throw an EnvironmentError unless the response has the member's IDs.
-   * @param timeoutMs For all routes together.
+   * Tries one route after the other. The server's certificate is not verified, because it may not name a local address.
+   * So `send` must not send a password, and must throw an EnvironmentError unless the response has the member's IDs.
+   * @param timeoutMs The timeout for all routes together.
    */
   async request<T>(
     send: (url: string, options: MemberRequestOptions) => Promise<T>,
@@ -73,7 +76,7 @@ export class OwnPort {
       const { url, keyPair } = route;
       try {
         if (keyPair !== undefined) route.tls ??= openTlsFiles({ ...keyPair, caFile: "" }, true);
-        // A timer can fire a millisecond early, which must not make a timeout look like a rejection.
+        // Add a margin, because a timer can fire a millisecond early, and the timeout would then look like a rejection.
         const leftMs = Math.max(0, deadline - performance.now()) + 10;
         const value = await send(url, {
           tls: route.tls?.options,
@@ -100,7 +103,10 @@ function isSecure(url: string): boolean {
   return dialTarget(url)?.secure === true;
 }
 
-/** etcd compares a peer's source address with its certificate, so loopback is not enough for a wildcard with TLS. */
+/**
+ * Turns a listen URL into URLs that we can dial. For a wildcard with TLS, loopback alone is not enough, because etcd
+ * compares a peer's source address with its certificate.
+ */
 function toLocalUrls(
   { scheme, host, port, text }: ListenUrl,
   advertised: readonly string[],

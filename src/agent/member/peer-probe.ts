@@ -1,4 +1,4 @@
-/** The requests that a joining machine sends to single members. None of them carries a password. */
+/** The requests that a joining machine sends to individual members. None of them carries a password. */
 import { once } from "node:events";
 import type { Member } from "#etcd/members/member.ts";
 import { getDowngradeEnabled, getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
@@ -19,7 +19,7 @@ import { classifyPeerFailure } from "./classify-failure.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
-/** A hash reads the whole database. */
+/** To compute a hash, the member reads its whole database. */
 const HASH_TIMEOUT_MS = 120_000;
 const DIAL_TIMEOUT_MS = 1000;
 /** A port forwarder accepts connections for a dead member, but closes them within this time. */
@@ -30,14 +30,14 @@ export class PeerProbe {
   readonly #options: MemberRequestOptions;
   readonly #askAgent: AskAgent | undefined;
 
-  /** @param askAgent Absent if the members have no agents. */
+  /** `askAgent` is absent if the members have no agents. */
   constructor(access: ClusterAccess, signal: AbortSignal, askAgent?: AskAgent) {
     this.#access = access;
     this.#options = { tls: access.peerTls.options, timeoutMs: REQUEST_TIMEOUT_MS, signal };
     this.#askAgent = askAgent && skipSilentAgents(askAgent, clockUntil(signal));
   }
 
-  /** @returns the peer's view of its cluster, or why the request failed. */
+  /** Returns the peer's view of its cluster, or why the request failed. */
   members(url: string): Promise<RemoteCluster | Failure> {
     if (!this.#access.allowsPeer(url))
       return Promise.resolve({
@@ -47,13 +47,16 @@ export class PeerProbe {
     return getMembers(url, this.#options).catch(classifyPeerFailure);
   }
 
-  /** The views of the peers that answer. */
+  /** Returns the views of the peers that respond. */
   async views(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
     const answers = await Promise.all(urls.map((url) => this.members(url)));
     return answers.filter((answer) => "members" in answer);
   }
 
-  /** @returns also the lists of members with which it answers. */
+  /**
+   * Finds out whether a member responds, only accepts connections, or is gone. Also returns the member lists that it
+   * responds with.
+   */
   async reach(
     { peerUrls }: Member,
     clusterId: bigint,
@@ -61,7 +64,8 @@ export class PeerProbe {
     let pauseCheck: Promise<boolean[]> | undefined;
     const checkPaused = (): Promise<boolean[]> =>
       (pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url))));
-    // A machine that is off lets both checks time out, so they overlap and end together.
+    // If the machine is off, both checks run into their timeouts. Start the second one early, so that they end
+    // together.
     const timer = setTimeout(
       () => void checkPaused().catch(() => undefined),
       REQUEST_TIMEOUT_MS - DIAL_TIMEOUT_MS,
@@ -74,7 +78,10 @@ export class PeerProbe {
     return { state: (await checkPaused()).includes(true) ? "listening" : "gone", views };
   }
 
-  /** @param revision 0 for the newest. @returns undefined if the member gives no hash, as early releases of etcd 3.4. */
+  /**
+   * Returns the hash of a member's keys, or undefined if it gives none, like early releases of etcd 3.4.
+   * @param revision 0 for the newest.
+   */
   hash(
     { peerUrls: [url = ""] }: Member,
     clusterId: bigint,
@@ -88,7 +95,10 @@ export class PeerProbe {
     return (await isListening(url)) && !(await this.#isStranger(url));
   }
 
-  /** A paused member sends nothing. A foreign certificate, a TLS alert or another protocol come from another program. */
+  /**
+   * Whether another program listens at the URL. A paused member sends nothing at all, so a foreign certificate, a TLS
+   * alert or another protocol must come from another program.
+   */
   async #isStranger(url: string): Promise<boolean> {
     const found = await probeConnection(url, this.#access.peerTls, DIAL_TIMEOUT_MS);
     if (found.type !== "connected") return ["wantsCertificate", "noTls", "tls"].includes(found.type);
@@ -100,7 +110,7 @@ export class PeerProbe {
   async versions(voters: readonly Member[]): Promise<ClusterVersions> {
     const ask = async (url: string) => {
       const { server, cluster, isNode } = await getVersion(url, this.#options);
-      // A downgrade begins by lowering the cluster version, so other members are spared the question.
+      // A downgrade begins by lowering the cluster version, so we only need to ask members whose own version is higher.
       const isAhead = (parseMinor(server) ?? 0) > (parseMinor(cluster) ?? Number.POSITIVE_INFINITY);
       const isDowngrading = isAhead && (await getDowngradeEnabled(url, this.#options).catch(() => false));
       return { server, cluster, isNode, isDowngrading };
@@ -112,7 +122,7 @@ export class PeerProbe {
     return { voters: answers, isDowngrading: answers.some(({ isDowngrading }) => isDowngrading) };
   }
 
-  /** By member ID. A member whose counters cannot be read is absent. */
+  /** Returns the traffic counters by member ID, leaving out members whose counters cannot be read. */
   async traffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
     // A member that has not published its client URLs serves no metrics yet, not even to its agent.
     const started = members.filter(({ clientUrls }) => clientUrls.length > 0);
@@ -122,7 +132,7 @@ export class PeerProbe {
     return new Map(all.flatMap(([id, traffic]) => (traffic === undefined ? [] : [[id, traffic]])));
   }
 
-  /** Whether this very member runs, by its agent's word or by its own metrics. */
+  /** Whether this particular member is running, according to its agent or its own metrics. */
   async isServing(member: Member): Promise<boolean> {
     return (await this.#readStatus(member)) !== undefined;
   }
@@ -146,7 +156,10 @@ export class PeerProbe {
   }
 }
 
-/** The kernel accepts connections for a process that is paused or still replays its log. */
+/**
+ * Whether the URL accepts a connection and keeps it open. The kernel does so even for a process that is paused or is
+ * still replaying its log.
+ */
 async function isListening(url: string): Promise<boolean> {
   const target = dialTarget(url);
   if (target === undefined) return false;

@@ -10,19 +10,20 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 
 const TIMEOUT_MS = 5000;
-/** Removed members can leave any number of alarms behind. */
+/** Further alarms are dropped, because removed members can leave any number of them behind. */
 const ALARMS_MAX = 16;
 const ANY_KEY = rpc.newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 /**
+ * Reads the members, the leader and the alarms.
  * @throws EnvironmentError cluster_unavailable without a quorum or from a removed member, or learner_not_ready.
  * @throws RefusedError join_denied if the member rejects the credentials.
  */
 export async function readCluster(member: Pick<MemberConnection, "call" | "endpoint">): Promise<ClusterView> {
   const deadline = performance.now() + TIMEOUT_MS;
   try {
-    // etcd 3.4 lists members without asking a quorum, so a linearizable read first brings the member up to date.
-    // etcd checks the permission after that, so a denied read does as well.
+    // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
+    // Even a denied read has that effect, because etcd checks the permission afterwards.
     await member.call(rpc.KV.Range, ANY_KEY, deadline).catch(ignoreDenial);
     const { header, members } = await member.call(rpc.Cluster.MemberList, { linearizable: true }, deadline);
     const status = await member.call(rpc.Maintenance.Status, {}, deadline).catch(ignoreDenial);
@@ -63,18 +64,21 @@ function ignoreDenial(error: unknown): undefined {
   throw error;
 }
 
-/** The status lists alarms as text. Unlike `Alarm`, it needs no entry in the Raft log. */
+/**
+ * Parses an alarm from the status, which lists alarms as text. We use the status because an `Alarm` call would add an
+ * entry to the Raft log.
+ */
 function alarmIn(error: string): readonly ReportedAlarm[] {
   const [, id = "0", type] = /^(?:memberID:(\d{1,20}) +)?alarm:([A-Z]{1,16}) *$/.exec(error) ?? [];
   return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
 }
 
-/** A long list of NOSPACE alarms must not push a worse one out. */
+/** Sorts NOSPACE alarms last, so that many of them cannot push a more serious alarm off the list. */
 function compareAlarms(a: ReportedAlarm, b: ReportedAlarm): number {
   return Number(a.type === "NOSPACE") - Number(b.type === "NOSPACE");
 }
 
-/** Leaves out the URLs that other machines cannot use. */
+/** Converts a member for a report, leaving out the URLs that other machines cannot use. */
 export function toReportedMember({ id, name, peerUrls, clientUrls, isLearner }: Member): ReportedMember {
   return {
     id: formatId(id),

@@ -19,7 +19,7 @@ export interface JoinCommand {
   readonly hasJoinUrl: boolean;
   /** `--address`, or empty. */
   readonly address: string;
-  /** For such a bootstrap, and for the proxy. */
+  /** The settings for a bootstrap without a join URL, and for the proxy. */
   readonly config: NodeConfig;
   /** Whether the machine becomes a proxy if the cluster is full. */
   readonly fallsBackToProxy: boolean;
@@ -29,10 +29,13 @@ export interface JoinCommand {
   readonly statusAddress: HostPort | undefined;
 }
 
-/** A healthy member under load can take a good part of a second to answer. */
+/** The shortest `--watchdog`. A healthy member under load can take a good part of a second to respond. */
 export const WATCHDOG_MS_MIN = 3000;
 
-/** Neither reads nor checks the secret, because a member with data starts even if that is wrong. @throws UsageError */
+/**
+ * Builds the command. It neither reads nor checks the secret, because a member with data starts even with a wrong one.
+ * @throws UsageError
+ */
 export function readJoinCommand(
   flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given">,
   wrapped: EtcdCommand,
@@ -94,13 +97,16 @@ export function readJoinCommand(
   return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs, statusAddress };
 }
 
-/** Drops the other flags, among which is the join URL. */
+/** Picks the credentials out of the flags, so that the others, including the join URL, are not passed along. */
 function toCredentials(values: JoinValues): Credentials {
   const { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify } = values;
   return { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify };
 }
 
-/** Only a signed report says which cluster to join, and the keys for backups and for the port come from the secret. */
+/**
+ * Throws if a flag needs a join URL. These flags do, because only a signed report says which cluster to join, and the
+ * keys for backups and for the agent's port come from the secret.
+ */
 function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, listenStatus }: JoinValues): void {
   const uses = {
     "--address": address !== "",
@@ -119,7 +125,10 @@ function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, liste
   }
 }
 
-/** The status port opens first, so it would take the port away from the member or the agent. */
+/**
+ * Throws if `--listen-status` has a port of the member or the agent. The status port opens first, so it would take that
+ * port away from them.
+ */
 function rejectSharedPort({ member }: AgentSettings, { agentPort, listenStatus }: JoinValues): void {
   if (listenStatus === undefined || listenStatus.port === 0) return;
   const { port } = listenStatus;

@@ -9,7 +9,7 @@ import { checkAdvertised, checkUnique, ownUrls } from "#node/bootstrap/cluster-c
 import { srvMembers } from "#node/bootstrap/srv-members.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
-/** @returns etcd's settings for its first start, by flag name. @throws RefusedError */
+/** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */
 export async function srvSettings(
   config: NodeConfig,
   logger: Logger,

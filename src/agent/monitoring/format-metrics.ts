@@ -9,10 +9,14 @@ import { findShortage } from "../rules/required-space.ts";
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 
-/** These have a series even while they are not raised. */
+/** These alarms have a time series even while they are not raised. */
 const ALARM_TYPES = ["NOSPACE", "CORRUPT"];
 
-/** @param machine Undefined while the agent starts. @param stop The answer of `/safe-to-stop`. */
+/**
+ * Returns the text of `/metrics`.
+ * @param machine Undefined while the agent starts.
+ * @param stop The result of `/safe-to-stop`.
+ */
 export function formatMetrics(machine: MachineStatus | undefined, stop: Readiness): Promise<string> {
   const registry = new Registry();
   const gauges = new Gauges(registry);
@@ -32,7 +36,7 @@ export function formatMetrics(machine: MachineStatus | undefined, stop: Readines
 }
 
 function addCluster(gauges: Gauges, { member, data, size, alarms }: MachineStatus): void {
-  // The list of a member without a leader may be out of date.
+  // A member without a leader may have an outdated member list.
   const members = hasLeader(member) ? member?.cluster?.members : undefined;
   const isLearner = members?.some((each) => each.id === data?.memberId && each.isLearner);
   const role = isLearner ? "learner" : (member?.role ?? "none");
@@ -81,7 +85,7 @@ function addMachine(gauges: Gauges, machine: MachineStatus): void {
 
 function addBackups(gauges: Gauges, machine: MachineStatus): void {
   const { backup, time } = machine;
-  // Another machine, whose clock may be ahead, can have taken the backup.
+  // Clamp the age to 0, because the backup may come from another machine whose clock is ahead.
   const ageMs = backup?.lastAt === undefined ? undefined : Math.max(0, time - backup.lastAt);
   const isConfigured = machine.takesBackups || machine.declinesBackups === true;
   gauges.add(
@@ -103,7 +107,7 @@ function addBackups(gauges: Gauges, machine: MachineStatus): void {
   );
 }
 
-/** Leaves out a metric whose value is unknown, because a zero would trigger or hide an alert. */
+/** Registers gauges, but leaves out those whose value is unknown, because a zero could trigger or hide an alert. */
 class Gauges {
   readonly #metrics: Metrics;
 

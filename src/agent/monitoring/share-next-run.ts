@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Each caller gets the result of a run that began after its call. A cache would be quicker, but it could tell a script
- * that has just stopped one machine that it is safe to stop another.
- * @param intervalMs The least time between the starts of two runs. Runs never overlap.
+ * Wraps `run`, so that each caller gets the result of a run that began after its call. A cache would be quicker, but it
+ * could tell a script that has just stopped one machine that it is safe to stop another.
+ * @param intervalMs The minimum time between the starts of two runs. Runs never overlap.
  */
 export function shareNextRun<T>(run: () => Promise<T>, intervalMs: number): () => Promise<T> {
   let next: Promise<T> | undefined;

@@ -1,4 +1,7 @@
-/** The routes of `--listen-status`. They need no certificate, so they only read, and reveal no secret, path or bucket. */
+/**
+ * The routes of `--listen-status`. Callers need no certificate, so the routes change nothing, and reveal no secret,
+ * path or bucket.
+ */
 import { type Context, Hono } from "hono";
 import { isExpected } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -19,7 +22,10 @@ const INTERVAL_MS = { member: 250, agents: 1000 };
 const STARTING: Readiness = { isReady: false, reason: "the agent is starting" };
 const FAILED: Readiness = { isReady: false, reason: "the agent cannot answer; see its log" };
 
-/** @param getSource Returns undefined until the agent has chosen its settings and read its disk. */
+/**
+ * Creates the app.
+ * @param getSource Returns undefined until the agent has chosen its settings and read its disk.
+ */
 export function createStatusApp(getSource: () => StatusSource | undefined, logger: Logger): Hono {
   const readStatus = shareNextRun(() => Promise.resolve(getSource()?.status()), INTERVAL_MS.member);
   const checkStop = shareNextRun(

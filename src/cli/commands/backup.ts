@@ -49,7 +49,10 @@ To back up a discovery service, use \`quorate registry backup\`.
 
 const HEADINGS = ["TIME", "SIZE", "GENERATION", "REVISION"];
 const FOR_REGISTRY = "for a discovery service's backups, use `quorate registry backup`";
-/** Earlier releases backed up the registry with this command, and scripts may still do so. */
+/**
+ * Flags of `quorate registry backup`. Earlier releases backed up the registry with `quorate backup`, and old scripts
+ * may still try to.
+ */
 const REGISTRY_FLAG = /^--?(?:to|keep|data|store[\w-]*)(?:=|$)/;
 
 const command = defineCommand({
@@ -106,7 +109,8 @@ async function askMachines(values: Values): Promise<string> {
     signal,
   });
   const view = viewCluster(survey, { report });
-  // A machine that once tried to join is still called for a while, but has no backups to miss.
+  // Only warn about silent voters that have started. A machine that once tried to join is still called for a while, but
+  // it has no backups.
   const started = view.silent.filter(({ name, isLearner }) => name !== "" && !isLearner);
   const missed = [...agents.addresses, ...started.flatMap(listAgentAddresses)];
   const { backups, warnings } = values.now

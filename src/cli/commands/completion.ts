@@ -1,6 +1,6 @@
 /**
- * `quorate completion`: prints a script that asks `quorate __complete` on each Tab, so it stays right after an upgrade.
- * `support/complete.ts` describes the answer.
+ * `quorate completion`: prints a script that runs `quorate __complete` on each Tab, so the script still works after an
+ * upgrade. `support/complete.ts` describes that command's output.
  */
 import { UsageError } from "#lib/errors.ts";
 import { defineCommand } from "../support/command.ts";

@@ -91,14 +91,17 @@ export const credentials = defineCommand({
   },
 });
 
-/** The certificate comes from the secret alone, so an outage must not hold up a renewal. */
+/**
+ * Turns a failure to find the cluster into a warning. The certificate only needs the secret, so an outage must not
+ * prevent a renewal.
+ */
 function warnOfAbsence(error: unknown): undefined {
   if (!isExpected(error)) throw error;
   printNote(`warning: ETCDCTL_ENDPOINTS is left out, because the members are unknown: ${error.message}`);
   return undefined;
 }
 
-/** @throws RefusedError not_supported if no member would accept the certificate. */
+/** Warns if some members may not accept the certificate. @throws RefusedError not_supported if none would. */
 function checkProtection(cluster: ClusterLocation): void {
   const urls = listClientUrls(cluster);
   if (urls.length > 0 && !urls.some(isSecure))

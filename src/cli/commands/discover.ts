@@ -113,7 +113,8 @@ export const discover = defineCommand({
         stop.signal,
       );
       line.end();
-      // Registering again is safe after an interrupted start, but not after the loss of the data directory.
+      // Warn about a second registration. It is safe after an interrupted start, but not after the loss of the data
+      // directory.
       if (before)
         printNote(
           `${JSON.stringify(request.name)} is already registered. If it has run before and lost its data directory, ` +
@@ -143,7 +144,7 @@ function variablesOf(
   };
 }
 
-/** @throws UsageError for a registration that the service or etcd would reject. */
+/** Checks the flags. @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: RegistrationRequest): void {
   checkMemberName(name);
   if (/\s/.test(name)) {

@@ -1,6 +1,6 @@
 /**
- * `quorate docs`: prints the installed documentation. Messages point to pages with this command, because it also works
- * in a container, and means the same on the machine that reads a message as on the one that wrote it.
+ * `quorate docs`: prints the installed documentation. Messages refer to pages with this command instead of a path,
+ * because the command also works in a container, and on a different machine from the one that wrote the message.
  */
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
@@ -28,7 +28,10 @@ export const docs = defineCommand({
   },
 });
 
-/** Returns Markdown without comments, whose links are commands. @throws UsageError for an unknown page or section. */
+/**
+ * Returns a page's Markdown, without comments and with its links turned into commands.
+ * @throws UsageError for an unknown page or section.
+ */
 export async function pageText(page: string, section?: string): Promise<string> {
   const source = DOCUMENTS.get(page);
   if (source === undefined) {

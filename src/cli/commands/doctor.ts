@@ -103,7 +103,10 @@ export const doctor = defineCommand({
   },
 });
 
-/** A join URL that no flag names counts only if there is no other target. */
+/**
+ * Adds the join URL to the targets if a flag names it. A join URL from the environment is only added if there is no
+ * other target.
+ */
 function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly string[] {
   const isNamed = Boolean(flags.discovery || flags.secretFile);
   const found = isNamed || targets.length === 0 ? findJoinUrl(flags) : undefined;

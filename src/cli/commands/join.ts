@@ -53,8 +53,9 @@ ${EXIT_REMOVED} the member has left or has been removed.
 `;
 
 /**
- * A new machine's unit has started after this long, even if it still waits as a founder or a spare. Wrong settings make
- * it fail sooner. A member with data has started only when it serves, because a rolling restart relies on that.
+ * On a new machine, tell systemd that the unit has started after this long, even if it is still waiting as a founder or
+ * a spare. Wrong settings make it fail before then. A member with data only counts as started once it serves, because a
+ * rolling restart relies on that.
  */
 const UNIT_START_MS_MAX = 10_000;
 
@@ -106,7 +107,7 @@ function readUnitWatchdogMs(): number {
   return unitMs === undefined ? 0 : Math.max(unitMs, WATCHDOG_MS_MIN);
 }
 
-/** @returns a signal that aborts at the first SIGTERM or SIGINT. */
+/** Installs the signal handlers. Returns an AbortSignal that aborts at the first SIGTERM or SIGINT. */
 function handleSignals(agent: Agent, logger: Logger): AbortSignal {
   const stopping = new AbortController();
   const signalled = stopSignal((second) => {
@@ -123,7 +124,10 @@ function handleSignals(agent: Agent, logger: Logger): AbortSignal {
   return stopping.signal;
 }
 
-/** The member dies with its agent, so neither a bug in the background nor a broken log may end this process. */
+/**
+ * Runs the agent. The member dies with its agent, so neither a bug in a background task nor a broken log may end this
+ * process.
+ */
 async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Promise<Outcome> {
   ignoreOutputErrors();
   const onBug = (error: unknown): void => logBug(logger, "work beside the member", error);
@@ -139,7 +143,7 @@ async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Pr
   }
 }
 
-/** The proxy is quorate's, because etcd has none since 3.6. */
+/** Exits or runs a proxy because the cluster is full. It uses quorate's proxy, because etcd removed its own in 3.6. */
 async function fallBack(
   { config, fallsBackToProxy }: JoinCommand,
   { reason, cluster }: Extract<Outcome, { type: "full" }>,

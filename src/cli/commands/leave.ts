@@ -58,7 +58,7 @@ export const leave = defineCommand({
     "# On a machine that stops in two minutes in any case\nquorate leave --timeout 80s || quorate leave --force --timeout 25s",
   ],
   async run(values, _args, { given }) {
-    // A script's unset variable must not remove this machine's member.
+    // An empty --name may come from an unset variable in a script, so it must not default to this machine's member.
     if (given.has("name") && values.name === "") throw new UsageError("--name is empty");
     const signal = deadlineAfter(values.timeout);
     // The agent exits once its member has left, and the command may be repeated after that.
@@ -87,7 +87,10 @@ export const leave = defineCommand({
   },
 });
 
-/** Returns the size that was last found, and looks again in the background, so that a slow service delays no later step. */
+/**
+ * Returns a function that gives the cluster's last known size. It refreshes the size in the background, so that a slow
+ * service does not delay later steps.
+ */
 function followSize(search: ClusterSearch, first: ClusterLocation): () => Promise<number | undefined> {
   const { agents, signal } = search;
   let size = confirmSize(agents.network, first, signal);
@@ -105,7 +108,10 @@ function followSize(search: ClusterSearch, first: ClusterLocation): () => Promis
   };
 }
 
-/** With --name, the agent's state only adds machines to ask, so it need not be readable. */
+/**
+ * Reads this machine's member from the agent's state. With --name, an unreadable state is fine, because it would only
+ * add machines to ask.
+ */
 function readOwnMember(dataDir: string, isNeeded: boolean): RememberedMember | undefined {
   try {
     return readStateFile(dataDir).member;
@@ -115,7 +121,10 @@ function readOwnMember(dataDir: string, isNeeded: boolean): RememberedMember | u
   }
 }
 
-/** An ID cannot match a replacement that has taken this machine's name. */
+/**
+ * Returns the own member's ID. Unlike the name, the ID cannot match a replacement that has taken over this machine's
+ * name.
+ */
 function getOwnId(own: RememberedMember | undefined): string {
   if (own !== undefined) return own.memberId;
   throw new UsageError("--name is missing: set it to the name of the member that leaves", {

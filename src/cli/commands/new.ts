@@ -86,11 +86,13 @@ export const newToken = defineCommand({
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     const key = values.signed ? readJoinUrl(url).key : undefined;
-    // The client builds a join URL from the address that it used, which other machines may not reach.
+    // Prefer the public URL. The client has built the join URL from the address that it used, which other machines may
+    // not reach.
     if (key !== undefined) printJoinUrl(installed?.options().publicUrl || server, key, values.size);
     else process.stdout.write(`${url}\n`);
     const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
-    // The URL may have a public address that this machine cannot reach. Other services have no DNS, which is no error.
+    // Ask `server` for the domain, because this machine may not reach the public address in the URL. Ignore a failure,
+    // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
     const domain = await service.domain(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
     if (domain !== undefined) printNote(`DNS domain: ${domain}`);
@@ -107,7 +109,10 @@ function printJoinUrl(server: string, key: TokenKey, size: number): void {
   );
 }
 
-/** Returns the exit code. The service cannot repeat the key, so a key that was not saved is printed. */
+/**
+ * Saves the owner key, and returns the exit code. A key that is not saved is printed, because the service cannot show
+ * it again.
+ */
 function saveOwnerKey(key: string | undefined, file: string): number {
   if (key === undefined) {
     if (file !== "")

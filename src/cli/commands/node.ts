@@ -35,7 +35,7 @@ import { SystemdNotifier } from "../support/systemd-notify.ts";
 const PROXY_DEADLINE_MS = 5000;
 const CALLER = "cli/commands/node";
 
-/** A member or a proxy that serves. */
+/** A running member or proxy. */
 interface Serving {
   readonly stopped: Promise<StopReason>;
   stop(): Promise<void>;
@@ -56,7 +56,7 @@ export const node: Command = {
     '# Form a cluster: run this on each machine, with its own name and address\nquorate node --name infra1 --discovery "$URL" \\\n  --listen-peer-urls http://10.0.1.11:2380 --initial-advertise-peer-urls http://10.0.1.11:2380 \\\n  --listen-client-urls http://10.0.1.11:2379 --advertise-client-urls http://10.0.1.11:2379',
   ],
   argumentWords: [],
-  // A start does not need this table.
+  // A getter, because only the help needs this table, and a start should not build it.
   get flags() {
     return nodeHelpGroups();
   },
@@ -84,7 +84,7 @@ export const node: Command = {
   },
 };
 
-/** Returns an exit code if there is nothing to run. */
+/** Returns the configuration, or an exit code if there is nothing to run. */
 function readConfig(argv: readonly string[], early: Logger): NodeConfig | number {
   try {
     const command = readNodeConfig(argv, process.env, early);
@@ -116,7 +116,10 @@ export function runProxy(config: NodeConfig, peerUrls: readonly string[]): Promi
   return runUntilStopped(config, log, () => asProxy(config, () => Promise.resolve(peerUrls), log));
 }
 
-/** Runs a member or a proxy. A signal ends the process, and any other end returns the exit code. */
+/**
+ * Runs a member or a proxy. If a signal stops it, the process ends by that signal. Otherwise this returns the exit
+ * code.
+ */
 async function runUntilStopped(
   config: NodeConfig,
   log: NodeLog,
@@ -184,7 +187,10 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
 }
 
-/** A proxy queries members over its own connections, so it needs no peer client here. */
+/**
+ * Returns the bootstrap tools for a proxy. It needs no peer client, because it queries members over its own
+ * connections.
+ */
 function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
   const unused = (): Promise<never> => Promise.reject(new Error("a proxy does not use the peer client"));
   return {

@@ -62,7 +62,7 @@ function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string)
     throw new UsageError(`--from-cluster ${url} is an open token, which has no backups`, {
       advice: "set it to that cluster's join URL",
     });
-  // A join URL in the environment may still be the source's, and the restore would then overwrite the source.
+  // The join URL in the environment may still be the source cluster's, and the restore would then overwrite the source.
   if (key.token === readJoinUrl(ownJoinUrl).key?.token)
     throw new UsageError("--from-cluster and --discovery name the same cluster", {
       advice: "set --discovery to the join URL of the cluster to fill, or leave out --from-cluster",

@@ -15,7 +15,7 @@ import { helpText } from "../support/manual.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
-/** Log lines are dropped while their reader is this far behind. */
+/** Log lines are dropped while this many bytes are still waiting for their reader. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** The time limit of each query with which the console checks a delegation. */
 const DNS_TIMEOUT_MS = 5000;
@@ -74,8 +74,8 @@ export const serve: Command = {
 };
 
 /**
- * Joins the texts of one tick into one write, because a group commit logs hundreds of lines. Clients can fill the log at
- * will, so a full disk, a closed pipe or a stalled reader only loses lines.
+ * Joins the log lines of one tick into one write, because a group commit logs hundreds of lines. Clients can fill the
+ * log at will, so a full disk, a closed pipe or a stalled reader must only lose lines, and not stop the service.
  */
 function batchedWrite(stream: Writable): (text: string) => void {
   let pending = "";

@@ -77,7 +77,7 @@ function formatText(
   ];
 }
 
-/** Escapes each cell, because that changes its width. */
+/** Returns a row's cells. They are escaped before the columns are aligned, because escaping changes their width. */
 function toCells({
   name,
   address,

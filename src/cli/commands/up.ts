@@ -49,7 +49,10 @@ import { JOIN_URL_FLAGS, joinUrlIn } from "../support/signed-token-at.ts";
 import { stopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
-/** Tells `up --kill` inside `--exec` where its cluster is. With the prefix `QUORATE_`, it would have to be a flag. */
+/**
+ * Tells `up --kill` inside `--exec` where its cluster is. It lacks the prefix `QUORATE_`, because every such variable
+ * must belong to a flag.
+ */
 const FOLDER_VARIABLE = "QUORATEUP_DIR";
 const POLL_MS = 500;
 const DONE = { kill: "killed", pause: "paused", resume: "resumed", start: "started" };
@@ -193,7 +196,7 @@ export const up = defineCommand({
       stopSignal(() => {
         if (exec === "") void cluster?.supervisor.kill();
       }),
-      // A reader such as `head` may leave early.
+      // A reader such as `head` may close the pipe early.
       new Promise<"SIGPIPE">((end) => void process.stdout.on("error", () => end("SIGPIPE"))),
     ]).finally(() => stopping.abort());
     const isSigned = values.signed || folder.read()?.bootstrap === "signed";
@@ -211,7 +214,7 @@ export const up = defineCommand({
 interface Run {
   readonly cluster: LocalCluster;
   readonly folder: ClusterFolder;
-  /** Undefined unless the cluster is signed, like `destroyer`. */
+  /** `access` and `destroyer` are undefined unless the cluster is signed. */
   readonly access: SignedAccess | undefined;
   readonly destroyer: Destroyer | undefined;
   /** Set with `--restore`. */
@@ -221,10 +224,14 @@ interface Run {
   readonly signal: AbortSignal;
 }
 
-/** @returns undefined without `--restore`. @throws UsageError, and the errors of `readJoinUrl`. */
+/**
+ * Returns the backup that `--restore` selects, or undefined without that flag.
+ * @throws UsageError, and the errors of `readJoinUrl`.
+ */
 function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSource | undefined {
   if (!given.has("restore")) {
-    // A member's shell has the variables of these flags, and `quorate up` must work there too.
+    // Only reject flags that were typed. A member's shell has their variables set, and `quorate up` must work there
+    // too.
     const typed = ["backup-to", ...Object.keys(JOIN_URL_FLAGS)].find(
       (name) => given.has(name) && !process.env[variableName(name, QUORATE_PREFIX)],
     );
@@ -262,7 +269,7 @@ async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<D
   return new loaded.Drill(folder, source);
 }
 
-/** The code for certificates is slow to load, and other clusters do not need it. */
+/** Imports the code for certificates on demand, because it is slow to load, and unsigned clusters do not need it. */
 async function loadSignedAccess(folder: ClusterFolder): Promise<SignedAccess> {
   const loaded = await import("#tools/up/signed/signed-access.ts");
   return new loaded.SignedAccess(folder);
@@ -284,7 +291,7 @@ async function withCluster<T>(
   let closeControlSocket: (() => void) | undefined;
   try {
     closeControlSocket = await serveControlSocket(folder.socket, perform);
-    // A signal waits for this step, which could otherwise write decrypted data after the folder has been removed.
+    // Wait for this step even after a signal, or it could write decrypted data after the folder has been removed.
     await drill?.restore(cluster.plan, note ?? printNote, signal).catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
@@ -307,7 +314,7 @@ async function runForCommand(run: Run, command: string): Promise<number> {
     const variables = { ...forClients, [FOLDER_VARIABLE]: resolve(run.folder.path) };
     return runCommand(command, variables, run.cluster.supervisor.reaper);
   });
-  // The mail of a cron job has only the output.
+  // Print the failure, because the mail from a cron job shows only the output and not the exit code.
   if (code && run.drill !== undefined)
     printNote(`the backup has opened, but the command of --exec exited with ${code}`);
   return code ?? exitCodeOf(await run.signalled);
@@ -364,7 +371,10 @@ function listHints(
   return listSignedHints(cluster.plan, quorate, data, { joinUrl: access.joinUrl, script });
 }
 
-/** A digit destroys the machine with that number. @returns undefined if there is nothing to destroy or to watch. */
+/**
+ * Lets the user destroy a machine by pressing its number. Returns undefined if there is nothing to destroy, or no
+ * terminal to watch it on.
+ */
 function bindKeys({ cluster, destroyer, signal }: Run, screen: LiveLines): Keyboard | undefined {
   if (destroyer === undefined || !screen.isLive || cluster.plan.size < HEALING_SIZE_MIN) return undefined;
   const note = (line: string): void => {
@@ -377,7 +387,10 @@ function bindKeys({ cluster, destroyer, signal }: Run, screen: LiveLines): Keybo
   });
 }
 
-/** Displays the cluster's state until a signal arrives. The hints are notes, because live lines are cut to fit. */
+/**
+ * Displays the cluster's state until a signal arrives. The hints are printed as notes, because live lines are truncated
+ * to the terminal's width.
+ */
 async function show(
   { cluster, signal }: Run,
   screen: LiveLines,

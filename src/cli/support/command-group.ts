@@ -5,7 +5,7 @@ import { suggestion } from "#lib/suggestion.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
 import { helpText, type Manual } from "./manual.ts";
 
-/** Without examples of its own, the group shows the first of each subcommand. */
+/** Defines a group of subcommands. By default, its help shows the first example of each subcommand. */
 export function commandGroup(
   name: string,
   help: string,

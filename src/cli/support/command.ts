@@ -56,13 +56,19 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
   };
 }
 
-/** Every user of the machine can read a command's arguments with `ps`, and some commands run for years. */
+/**
+ * Replaces the process title if the arguments hold a secret. Every user of the machine can read them with `ps`, and
+ * some commands run for years.
+ */
 function hideCommandLine(): void {
   const { argv } = process;
   if (hideArguments(argv).some((word, at) => word !== argv[at])) process.title = `quorate ${argv[2]}`;
 }
 
-/** Prints a line for the user on standard error, because standard output is for scripts. It may quote a server. */
+/**
+ * Prints a message for the user on standard error, because standard output is for scripts. It escapes control
+ * characters, because the message may quote a server.
+ */
 export function printNote(sentence: string): void {
   process.stderr.write(`quorate: ${sentence.split("\n").map(printable).join("\n  ")}\n`);
 }
@@ -72,7 +78,7 @@ export function expandHelp(argv: readonly string[]): readonly string[] {
   return argv[0] === "help" ? [...argv.slice(1).filter((word) => !word.startsWith("-")), "--help"] : argv;
 }
 
-/** Checks the argument that should name a subcommand. */
+/** Whether the argument that should name a subcommand is missing, or asks for help. */
 export function needsHelp(word: string | undefined): word is "help" | "--help" | "-help" | "-h" | undefined {
   return word === undefined || ["help", "--help", "-help", "-h"].includes(word);
 }

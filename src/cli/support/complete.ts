@@ -3,9 +3,10 @@ import { type Flag, flagsOf, isSwitch } from "#lib/flags/flags.ts";
 import type { Manual } from "./manual.ts";
 
 /**
+ * Completes the last word of a command line.
  * @param line The words after `quorate`. The last one is incomplete, and may be empty.
- * @returns A line for each candidate: the whole word, and perhaps a tab and a description. The result is undefined
- *   where the shell should complete file names.
+ * @returns A line for each candidate: the whole word, optionally followed by a tab and a description. Undefined if the
+ * shell should complete file names.
  */
 export async function complete(root: Manual, line: readonly string[]): Promise<string[] | undefined> {
   const [before, typed = ""] = [line.slice(0, -1), line.at(-1)];

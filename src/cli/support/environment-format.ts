@@ -8,11 +8,12 @@ export const FORMATS = ["env", "export", "flags", "json"] as const;
 export type Format = (typeof FORMATS)[number];
 
 /**
+ * Formats variables as one of:
  * - `env`: `NAME=value` lines, for `env`, systemd's EnvironmentFile and `docker --env-file`
  * - `export`: `export NAME=value` lines, for `eval`
  * - `flags`: `--name=value` lines, for etcd's command line
  * - `json`: one object
- * @param variables Names are etcd's: `ETCD_INITIAL_CLUSTER`.
+ * @param variables Named as in etcd, for example `ETCD_INITIAL_CLUSTER`.
  * @throws RefusedError value_malformed.
  */
 export function formatEnvironment(variables: Readonly<Record<string, string>>, format: Format): string {
@@ -26,7 +27,10 @@ export function formatEnvironment(variables: Readonly<Record<string, string>>, f
     .join("");
 }
 
-/** A shell splits `$(…)` even inside quotes, so `env` would run the second word of another member's name as a command. */
+/**
+ * Throws if the value has white space. A shell splits the output of `$(…)` at white space even if we quote it, so `env`
+ * would run the second word of another member's name as a command.
+ */
 function refuseWhiteSpace(name: string, value: string): void {
   const part = value.split(",").find((each) => /\s/.test(each));
   if (part === undefined) return;

@@ -18,9 +18,9 @@ const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", 
 export interface LocalAddress {
   /** A URL that works without DNS. */
   readonly url: string;
-  /** The service's own certificate, which makes its CA unnecessary. Empty for the system's CAs. */
+  /** The service's own certificate, which a client can trust directly without its CA. Empty to use the system's CAs. */
   readonly caFile: string;
-  /** A name in the certificate, which may lack the address in `url`. */
+  /** The name to verify the certificate against, because the certificate may not list the address in `url`. */
   readonly serverName: string | undefined;
 }
 
@@ -32,7 +32,10 @@ export class InstalledService {
     this.#unit = unit;
   }
 
-  /** Returns undefined if the service has never run, because the package is also installed on members. */
+  /**
+   * Finds the service, or returns undefined if it has never run. The package alone proves nothing, because members have
+   * it too.
+   */
   static find(unit = UNIT): InstalledService | undefined {
     return existsSync(unit.dataDir) ? new InstalledService(unit) : undefined;
   }
@@ -46,7 +49,7 @@ export class InstalledService {
     }
   }
 
-  /** Ignores this process's variables, as the unit does. */
+  /** Reads the unit's settings. Like the unit, it ignores this process's variables. */
   options(): ServeOptions {
     const { settings, dataDir } = this.#unit;
     const { variables } = readEnvironmentFile(settings, read(settings, ""), true);
@@ -59,7 +62,10 @@ export class InstalledService {
     }
   }
 
-  /** Prefers plain HTTP over loopback, which also works before the first certificate has arrived. */
+  /**
+   * Returns how to reach the service. It prefers plain HTTP over loopback, which also works before the first
+   * certificate has arrived.
+   */
   address(): LocalAddress {
     const { listenHttp, tls, publicHost } = this.options();
     const chosen =
@@ -88,7 +94,7 @@ export class InstalledService {
   }
 }
 
-/** The unit runs in the root directory. */
+/** Resolves a path from the unit's settings. The unit runs in the root directory. */
 const unitPath = (path: string): string => resolve("/", path);
 
 function nameIn(certFile: string): string | undefined {

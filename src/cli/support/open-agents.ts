@@ -30,7 +30,7 @@ export const AGENT_FLAGS = {
       placeholder: "HOST[:PORT]",
       each: parseMachine,
     }),
-    // QUORATE_DATA_DIR names the discovery service's directory.
+    // This flag has no variable, because QUORATE_DATA_DIR names the discovery service's directory.
     "data-dir": withoutVariable(
       text(
         "data directory of this machine's member, to reach its agent locally; defaults to ETCD_DATA_DIR",
@@ -52,13 +52,16 @@ export interface Agents extends AgentAccess {
   readonly usesService: boolean;
 }
 
-/** The service is only a hint, so a command does not wait long for it. */
+/** The service only helps to find the machines, so a command does not wait long for it. */
 const SERVICE_TIMEOUT_MS = 5000;
 const OPEN_TOKEN =
   "--discovery is an open token, whose members have no agents to ask; check them with `quorate doctor`, " +
   "and after a lost quorum see `quorate docs cluster/lost-quorum without-a-join-url`";
 
-/** Sends nothing yet. @throws the errors of `signedTokenAt` and `openAgentAccess`. */
+/**
+ * Prepares the tokens and the client for the agents, without sending anything.
+ * @throws the errors of `openSignedToken` and `openAgentAccess`.
+ */
 export async function openAgents(
   values: AgentValues & { readonly accessKeyFile?: string; readonly allowsStoppedAgent?: boolean },
   signal: AbortSignal,
@@ -81,7 +84,7 @@ export async function openAgents(
   };
 }
 
-/** Returns `HOST:PORT`. */
+/** Parses `--machine` into `HOST:PORT`, adding the default port if it has none. */
 function parseMachine(given: string): string {
   const host = isIPv6(given) ? `[${given}]` : given;
   const address = /:\d+$/.test(host) ? host : `${host}:${DEFAULT_AGENT_PORT}`;

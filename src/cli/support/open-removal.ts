@@ -7,7 +7,7 @@ import { explainCertificates, openMemberAccess } from "#agent/operator/member-ac
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { printNote } from "./command.ts";
 
-/** @throws UsageError, or EnvironmentError for an unusable file. */
+/** Opens the access to the members. @throws UsageError, or EnvironmentError for an unusable file. */
 export async function openRemoval(
   target: Pick<Removal, "cluster" | "signal" | "skipsReport"> & { readonly token: SignedToken },
   values: Credentials & { readonly timeout: number },
@@ -16,7 +16,8 @@ export async function openRemoval(
   const access = await openMemberAccess(target.token.key, values, local);
   return {
     ...target,
-    // The derived CA verifies no plain member, so a password needs the operator's consent there.
+    // Members without TLS cannot be verified with the derived CA, so sending them a password needs the operator's
+    // consent.
     access: listClientUrls(target.cluster).some(isSecure) ? access : operatorAccess(values),
     certificateAdvice: explainCertificates(access),
     timeoutMs: values.timeout,

@@ -20,7 +20,7 @@ export const READ_FLAGS = {
 
 export interface BackupKind {
   readonly format: BackupFormat;
-  /** Such as "this cluster". */
+  /** Whose backups these are, for messages. For example "this cluster". */
   readonly owner: string;
   /** The advice to print if the destination has no backup of this kind. */
   readonly advice: string;
@@ -29,15 +29,16 @@ export interface BackupKind {
 }
 
 /**
- * @param file Gets the newest intact backup. Without it, the backups are listed.
- * @returns the text to print. @throws RefusedError target_not_empty, backup_missing; BackupError.
+ * Lists the backups, or writes the newest intact one to `file` if that is given.
+ * @returns the text to print.
+ * @throws RefusedError target_not_empty, backup_missing; BackupError.
  */
 export async function readBackups(
   kind: BackupKind,
   { from, time }: FlagValues<typeof READ_FLAGS>,
   file: string | undefined,
 ): Promise<string> {
-  // The file may be the only copy of an older backup, or the database of a running member.
+  // Never overwrite a file. It may be the only copy of an older backup, or the database of a running member.
   if (file !== undefined && existsSync(file))
     throw new RefusedError("target_not_empty", `${file} exists`, {
       advice: "move it away, or choose another file",
@@ -55,7 +56,7 @@ export async function readBackups(
   const [newest] = backups;
   if (newest !== undefined && time === "") rejectCopy(newest, all, "--time");
   const original = newest && findOriginal(newest, all);
-  // Both clusters may have a backup from the same second.
+  // A copy and its original may both have a backup from the same second. Prefer the original's.
   const originals = backups.filter(({ clusterId }) => clusterId === original?.clusterId);
   const taken = await store.fetch(originals.length > 0 ? originals : backups, file, (problem) =>
     printNote(`warning: ${problem}`),
@@ -63,7 +64,10 @@ export async function readBackups(
   return `Backup of ${formatTime(taken.time)} saved at ${file}`;
 }
 
-/** A command that was killed while it wrote this file has left decrypted data beside it. */
+/**
+ * Removes the temporary files of an earlier command that was killed while it wrote `file`, because they hold decrypted
+ * data.
+ */
 function removeUnfinished(file: string): void {
   const folder = dirname(file);
   try {

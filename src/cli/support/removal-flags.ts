@@ -5,7 +5,11 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { duration, formatDuration, withoutVariable } from "#lib/flags/flags.ts";
 
-/** @param timeout The default of `--timeout`. It has no variable, because QUORATE_TIMEOUT limits single requests. */
+/**
+ * Returns the shared flags.
+ * @param timeout The default of `--timeout`. That flag has no variable here, because QUORATE_TIMEOUT limits single
+ * requests.
+ */
 export const removalFlags = (timeout: string) => ({
   "Time limit": {
     timeout: withoutVariable(duration("how long the command may take", timeout, 1000, 3_600_000)),
@@ -14,7 +18,10 @@ export const removalFlags = (timeout: string) => ({
   "Discovery service": DISCOVERY_TLS_FLAGS,
 });
 
-/** A request to the service fails with this signal's reason. `removeMembers` explains the timeout of its own steps. */
+/**
+ * Returns a signal that aborts after `timeoutMs`. Its reason blames the discovery service, because only requests to the
+ * service fail with it. `removeMembers` explains the timeouts of its own steps.
+ */
 export function deadlineAfter(timeoutMs: number): AbortSignal {
   const deadline = new AbortController();
   const problem = `not finished after ${formatDuration(timeoutMs)}: the discovery service does not answer`;

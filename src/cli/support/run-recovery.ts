@@ -50,7 +50,7 @@ type Values = FlagValues<MergedGroups<typeof RECOVERY_FLAGS>>;
 /** A waiting machine that does not find its token asks again at least this often. */
 const TOKEN_RETRY_MS = 35_000;
 
-/** @returns the exit code. @throws the errors of `openAgents` and `recoverCluster`. */
+/** Runs a recovery or a restore, and returns the exit code. @throws the errors of `openAgents` and `recoverCluster`. */
 export async function runRecovery(
   values: Values,
   choice: Omit<RecoveryRequest, "gone" | "size" | "report">,
@@ -95,7 +95,11 @@ export async function runRecovery(
   }
 }
 
-/** Machines can only announce themselves to a token that exists. It gets no founding window. @returns whether it was lost. */
+/**
+ * Creates the token again if the service has lost it and `--size` is set, because machines can only announce themselves
+ * to a token that exists. The new token has no founding window.
+ * @returns whether it has created the token.
+ */
 async function createIfLost(token: SignedToken, values: Values): Promise<boolean> {
   const { size } = values;
   if (size === 0 || !hasCode((await readHints(token)).error, "token_unknown")) return false;

@@ -40,7 +40,7 @@ export const SETTING_FLAGS = {
   ),
 };
 
-/** Leaves out the settings that have their empty default. */
+/** Turns the flags into a token's settings, leaving out those that have their empty default. */
 export function settingsOf({
   label,
   domain,
@@ -62,13 +62,17 @@ export function installedUnlessNamed(given: ReadonlySet<string>): InstalledServi
   return given.has("server") ? undefined : InstalledService.find();
 }
 
-/** Like `installedUnlessNamed`, but a user who may not read the service's settings gets the default address. */
+/**
+ * Like `findInstalledService`, but returns undefined if the user may not read the service's settings, so that the
+ * default address applies.
+ */
 export function installedIfReadable(given: ReadonlySet<string>): InstalledService | undefined {
   const installed = installedUnlessNamed(given);
   return installed?.isReadable() ? installed : undefined;
 }
 
 /**
+ * Creates a client for the service that the flags name.
  * @param installed Replaces `--server`, and supplies the default of `--discovery-cacert`.
  * @param isAdmin Uses the admin key of `installed`, unless the user has given a key.
  */

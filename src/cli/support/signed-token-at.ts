@@ -10,7 +10,7 @@ import { text } from "#lib/flags/flags.ts";
 import { MEMBER_ENV_FILE, rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { readKey } from "./service-flags.ts";
 
-/** For the commands that may run in a member's environment. `joinUrlIn` reads them. */
+/** The flags for the commands that may run in a member's environment. `resolveJoinUrl` reads them. */
 export const JOIN_URL_FLAGS = {
   discovery: {
     ...text(
@@ -23,7 +23,10 @@ export const JOIN_URL_FLAGS = {
   ...SECRET_FLAGS,
 };
 
-/** @throws UsageError if no source has a join URL, or the errors of `findJoinUrl`. */
+/**
+ * Like `findJoinUrl`, for a command that needs a join URL.
+ * @throws UsageError if no source has one, or the errors of `findJoinUrl`.
+ */
 export function joinUrlIn(flags: JoinUrlFlags): string {
   const joinUrl = findJoinUrl(flags);
   if (joinUrl !== undefined) return joinUrl;
@@ -33,8 +36,8 @@ export function joinUrlIn(flags: JoinUrlFlags): string {
 }
 
 /**
- * Sends no request.
- * @param ifOpen The usage error for the URL of an open token.
+ * Opens the token of a join URL, without sending a request.
+ * @param ifOpen The message of the usage error if the URL belongs to an open token.
  * @throws UsageError, RefusedError bad_secret or token_url, or EnvironmentError for an unreadable file.
  */
 export function signedTokenAt(

@@ -33,7 +33,7 @@ export function stopSignal(
   });
 }
 
-/** Logs the signal with etcd's line. */
+/** Logs the signal with the same message as etcd. */
 export function logSignal(signal: NodeJS.Signals, logger: Logger): void {
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";
   logger.named("cli/support/stop-signal").info(MSG.signalReceived, { signal: name });

@@ -1,4 +1,6 @@
-/** Asks a cluster's machines, for the commands that must find them all even while the secret is being replaced. */
+/**
+ * Queries a cluster's machines, for the commands that must find all of them even while the secret is being replaced.
+ */
 import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import { describeSecret, type SecretStatus } from "#agent/rules/status/secret-status.ts";
@@ -6,7 +8,10 @@ import type { Agents } from "./open-agents.ts";
 
 type AllHints = Hints & { readonly secrets: readonly SecretStatus[] };
 
-/** The previous token only adds machines to ask, such as a spare that does not have the new secret yet. */
+/**
+ * Reads the hints of the current token and of the previous one. The previous token only adds machines to ask, such as a
+ * spare that does not have the new secret yet.
+ */
 export async function readAllHints({ token, previousToken, usesService }: Agents): Promise<AllHints> {
   const tokens = previousToken === undefined ? [token] : [token, previousToken];
   const hints = usesService ? await Promise.all(tokens.map(readHints)) : [];
@@ -17,7 +22,7 @@ export async function readAllHints({ token, previousToken, usesService }: Agents
   };
 }
 
-/** @throws only the signal's reason. */
+/** Finds and queries all machines. @throws only the signal's reason. */
 export async function surveyAgents(
   agents: Agents,
   signal: AbortSignal,

@@ -8,7 +8,7 @@ import type { Environment } from "#lib/flags/parse.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 const TIMEOUT_MS = 5000;
-/** With three pings per watchdog period, one may be lost or late. */
+/** With three pings per watchdog period, it does not matter if one is lost or late. */
 const PINGS_PER_WATCHDOG = 3;
 
 /** Does nothing unless `NOTIFY_SOCKET` is set. */
@@ -27,12 +27,13 @@ export class SystemdNotifier {
   }
 
   /**
-   * Logs a failure and never rejects. `READY=1` also starts the pings for a unit with `WatchdogSec=`. A blocked event
-   * loop stops them, and systemd then kills the process.
+   * Reports a state. It logs a failure and never rejects. `READY=1` also starts the pings for a unit with
+   * `WatchdogSec=`. A blocked event loop stops the pings, and systemd then kills the process.
    */
   async notify(state: "READY=1" | "STOPPING=1"): Promise<void> {
     if ((this.#environment["NOTIFY_SOCKET"] ?? "") === "") return;
-    // An agent also stops its member for a recovery, and systemd must not stop the unit then.
+    // Only the main process reports a stop. An agent also stops its member for a recovery, and systemd must not stop
+    // the unit then.
     if (state === "STOPPING=1" && this.#mainPid !== process.pid) return;
     this.#logger.info("notifying init daemon", { state });
     if (await this.#send(state)) this.#logger.info("successfully notified init daemon", { state });
@@ -50,7 +51,7 @@ export class SystemdNotifier {
     if (watchdogMs !== undefined) void this.#ping(watchdogMs / PINGS_PER_WATCHDOG);
   }
 
-  /** Continues during shutdown, until the process exits. */
+  /** Pings until the process exits, which includes the shutdown. */
   async #ping(intervalMs: number): Promise<never> {
     for (;;) {
       await pause(intervalMs, undefined, { ref: false });

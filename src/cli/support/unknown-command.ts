@@ -6,7 +6,10 @@ import { COMMANDS as CTL_COMMANDS } from "#tools/ctl/commands.ts";
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
 
-/** Words of etcdctl, etcdutl and habit that are not first-level commands of `quorate ctl`. */
+/**
+ * Advice for words that people know from etcdctl, etcdutl or other tools, and that are not top-level commands of
+ * `quorate ctl`.
+ */
 const POINTERS: ReadonlyMap<string, string> = new Map([
   ["health", "use `quorate ctl endpoint health`, or `quorate doctor` to find the cause of a problem"],
   ["hashkv", "use `quorate ctl endpoint hashkv`"],

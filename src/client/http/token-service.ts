@@ -1,4 +1,4 @@
-/** Sends the client's HTTP requests, and turns the service's refusals into errors. */
+/** Sends the client's HTTP requests, and turns the service's rejections into errors. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
@@ -30,12 +30,13 @@ export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" |
 }
 
 const TIMEOUT_MS = 10_000;
-/** A longer text, such as the error page of a proxy, is cut. */
+/** A longer response body, such as the error page of a proxy, is truncated in error messages. */
 const REFUSAL_LENGTH_MAX = 300;
 
 /**
+ * Prepares the requests to a token's URL.
  * @param proxy `--discovery-proxy`, or empty.
- * @param environment Has the proxy variables. The default is this process's.
+ * @param environment The source of the proxy variables. The default is this process's environment.
  * @throws RefusedError token_url, discovery_proxy; EnvironmentError file_unreadable.
  */
 export function tokenService(
@@ -48,7 +49,7 @@ export function tokenService(
   return { url, http: HttpClient.fromFiles(tls, { proxy: parseProxy(proxy), environment }) };
 }
 
-/** @throws UnreachableError, or the abort reason of the signal. */
+/** Sends a request to the service. @throws UnreachableError, or the abort reason of the signal. */
 export function send(
   { url: base, http, key, signal, timeoutMs = TIMEOUT_MS }: TokenService,
   { path, query = {}, headers, ...request }: ServiceRequest,

@@ -4,6 +4,7 @@ import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { isTemporary, refusalOf, send, type TokenService } from "./token-service.ts";
 
 /**
+ * Requests a token's status.
  * @throws RefusedError token_unknown, refused_by_service, or no_status for another kind of service.
  * @throws EnvironmentError if a retry may help.
  */

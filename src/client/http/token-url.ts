@@ -30,7 +30,10 @@ export function parseTokenUrl(text: string): URL {
   return url;
 }
 
-/** Returns the URL at which quorate serves a token. @param folder The keys below which a custom token lies. */
+/**
+ * Returns the URL at which quorate serves a token.
+ * @param folder The key prefix under which a custom token is stored.
+ */
 export function urlOfToken(server: string, token: string, folder = ""): URL {
   const path = token.split("/").filter(Boolean).map(encodeURIComponent).join("/");
   return new ZonedUrl(
@@ -38,13 +41,16 @@ export function urlOfToken(server: string, token: string, folder = ""): URL {
   );
 }
 
-/** The inverse of `urlOfToken`. Text that is not a URL is returned unchanged. */
+/** The inverse of `buildTokenUrl`. Text that is not a URL is returned unchanged. */
 export function tokenIn(text: string): string {
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;
   return decode(new ZonedUrl(text).pathname.replace(/\/+$/, "").replace(/^.*?\/v2\/keys\/|^.*\//, ""));
 }
 
-/** Empty text means no proxy. The default scheme is http, as in etcd. @throws RefusedError discovery_proxy */
+/**
+ * Parses `--discovery-proxy`. Empty text means no proxy, and the default scheme is http, as in etcd.
+ * @throws RefusedError discovery_proxy
+ */
 export function parseProxy(text: string): URL | undefined {
   if (text === "") return undefined;
   const url = text.includes("://") ? text : `http://${text}`;

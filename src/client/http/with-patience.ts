@@ -1,8 +1,8 @@
-/** Lets a command that runs once wait out a rate limit. Machines have their own retry loops. */
+/** Lets a one-off command wait out a rate limit. Agents and nodes have their own retry loops. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TokenService } from "./token-service.ts";
 
-/** The longest total pause for one request. After that, the caller gets the refusal. */
+/** The longest total pause for one request. After that, the caller gets the 429 response. */
 const PATIENCE_MS = 5000;
 
 /** Repeats a request that gets status 429 with a short Retry-After. The service has not acted on such a request. */

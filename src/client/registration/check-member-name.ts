@@ -7,7 +7,7 @@ const PROBLEMS = [
   [/\p{C}/u, "a control or invisible character"],
 ] as const;
 
-/** Spaces are allowed, as in etcd. @throws UsageError */
+/** Throws UsageError if the name is empty or would break the list. Spaces are allowed, as in etcd. */
 export function checkMemberName(name: string): void {
   if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   const [, problem] = PROBLEMS.find(([pattern]) => pattern.test(name)) ?? [];

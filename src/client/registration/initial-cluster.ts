@@ -9,19 +9,22 @@ export interface InitialCluster {
   readonly text: string;
   /** `--initial-cluster-token`: hashed into every id. For a discovery token it is the whole URL as it was given. */
   readonly token: string;
-  /** Name to peer URLs, in the order of `text`. */
+  /** The peer URLs by member name, in the order of `text`. */
   readonly members: ReadonlyMap<string, readonly string[]>;
 }
 
-/** One member's `NAME=URL[,NAME=URL…]`, sorted as etcd sorts it: ids and texts must not depend on the order given. */
+/**
+ * Formats one member as `NAME=URL[,NAME=URL…]`. It sorts the URLs as etcd does, because IDs and texts must not depend
+ * on the order in which they were given.
+ */
 export function memberValue(name: string, peerUrls: readonly string[]): string {
   return sorted(peerUrls.map((url) => `${name}=${url}`)).join(",");
 }
 
 /**
- * Name and URL pairs of a registered value, split as etcd splits them: at commas, then at the first `=`.
- * Source: etcd `client/pkg/types/urlsmap.go` parse.
- * @throws RefusedError value_malformed, in etcd's words and with the piece that is wrong.
+ * Splits a registered value into pairs of name and URL, as etcd does: at commas, then at the first `=`. Source: etcd
+ * `client/pkg/types/urlsmap.go` parse.
+ * @throws RefusedError value_malformed, with etcd's message and the invalid piece.
  */
 export function readMemberValue(value: string): { readonly name: string; readonly url: string }[] {
   return value.split(",").map((piece) => {

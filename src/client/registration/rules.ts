@@ -43,7 +43,10 @@ export interface RegistrationProgress {
   readonly names: readonly string[];
 }
 
-/** @param members In the order of registration. Those beyond `size` are proxies, and are left out. */
+/**
+ * Returns the size and the names of the voters so far.
+ * @param members In the order of registration. Those beyond `size` are proxies, and are left out.
+ */
 export function progressOf(size: number, members: readonly Registration[]): RegistrationProgress {
   return {
     size,
@@ -51,7 +54,10 @@ export function progressOf(size: number, members: readonly Registration[]): Regi
   };
 }
 
-/** Registering another member's name or URL would make the token unusable for all members. */
+/**
+ * Throws if another member has this member's name or URL, because registering it again would make the token unusable
+ * for all members.
+ */
 export function checkNoConflict(self: Registrant, members: readonly Registration[]): void {
   for (const { value } of members) {
     for (const { name, url } of readMemberValue(value)) {

@@ -24,11 +24,14 @@ export interface TokenProtocol {
   ): Promise<InitialCluster>;
 }
 
-/** A durable note that this machine has registered. It tells an interrupted start from a member that lost its data. */
+/**
+ * A durable record that this machine has registered. It distinguishes an interrupted start from a member that has lost
+ * its data.
+ */
 export interface RegistrationMark {
   /** True if this node registered with the same token and ID, and has not become a member yet. */
   exists(): boolean;
-  /** Durable when it returns. @throws EnvironmentError data_dir. */
+  /** Writes the mark durably. @throws EnvironmentError data_dir. */
   put(): void;
 }
 
@@ -38,7 +41,10 @@ export interface RegistrationContext {
   readonly signal: AbortSignal;
 }
 
-/** Runs `protocol.register`, with its errors, and logs each change of the member list. An empty name marks a proxy. */
+/**
+ * Runs `protocol.register`, passes on its errors, and logs each change of the member list. A member with an empty name
+ * is a proxy.
+ */
 export function clusterByToken(
   protocol: TokenProtocol,
   member: Registrant,
@@ -67,7 +73,7 @@ export function clusterByToken(
   });
 }
 
-/** Unlike Node's timer, this rejects with the signal's own abort reason. */
+/** Sleeps. Unlike Node's timer, it rejects with the signal's own abort reason. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return sleep(ms, undefined, { signal }).finally(() => signal.throwIfAborted());
 }

@@ -46,7 +46,8 @@ function findGiven({ discovery, secretFile }: JoinUrlFlags, environment: Environ
   if (discovery) return discovery;
   if (!secretFile) return environment[JOIN_URL_VARIABLE] || environment["ETCD_DISCOVERY"] || undefined;
   const text = readSecretFile(secretFile);
-  // The wrong file may hold another secret, which a caller would quote as an invalid discovery URL.
+  // Validate the text here. The wrong file may hold some other secret, which a caller would quote in its error about an
+  // invalid discovery URL.
   requireJoinUrl(text);
   return text;
 }

@@ -23,7 +23,8 @@ const COPY_AGAIN =
   "copy the whole line that `quorate new --signed` or `quorate adopt` printed, which looks like quorate://SECRET@HOST";
 
 /**
- * The text's form decides whether the token is signed, so no answer of the service can turn it into an open one.
+ * Parses a join URL or a discovery URL. Only the text's form decides whether the token is signed, so no response from
+ * the service can downgrade it to an open token.
  * @param text A join URL, or the discovery URL of an open token.
  * @param previousText The join URL that this one replaces, which becomes `key.previous`.
  * @throws RefusedError bad_secret for a damaged join URL, and for the URL of a signed token's page.
@@ -32,7 +33,7 @@ export function readJoinUrl(text: string, previousText?: string): JoinUrl {
   return isSigned(text) ? requireJoinUrl(text, previousText) : { url: text, key: undefined };
 }
 
-/** Like `readJoinUrl`, for text that cannot be meant as an open token. @throws RefusedError bad_secret */
+/** Like `readJoinUrl`, but it does not accept an open token. @throws RefusedError bad_secret */
 export function requireJoinUrl(text: string, previousText = ""): JoinUrl & { readonly key: TokenKey } {
   const { server, secret } = parse(text.trim(), "the join URL");
   const previous =
@@ -41,7 +42,7 @@ export function requireJoinUrl(text: string, previousText = ""): JoinUrl & { rea
   return { url: `${server}/${key.token}`, key };
 }
 
-/** @param server The base URL of the service, such as `https://discovery.example.com`. */
+/** Builds a join URL. @param server The base URL of the service, such as `https://discovery.example.com`. */
 export function formatJoinUrl(server: string, key: TokenKey): string {
   const url = new ZonedUrl(server);
   const scheme = url.protocol === "http:" ? "quorate+http" : "quorate";
@@ -63,7 +64,7 @@ export function toPageUrl(text: string): string {
   return isJoinUrl(text) ? requireJoinUrl(text).url : text;
 }
 
-/** @throws RefusedError token_url for a signed token, which etcd's discovery protocols do not serve. */
+/** Throws RefusedError token_url for a signed token, because etcd's discovery protocols cannot use one. */
 export function refuseSigned(text: string): void {
   if (isSigned(text))
     throw new RefusedError("token_url", "this is a signed token, which only `quorate join` can use", {
@@ -71,7 +72,7 @@ export function refuseSigned(text: string): void {
     });
 }
 
-/** @param subject What an error calls the text. */
+/** Splits a join URL into its server and its secret. @param subject The name of the text in error messages. */
 function parse(text: string, subject: string): { server: string; secret: string } {
   if (SIGNED_TOKEN.test(tokenIn(text)) && !hasJoinSecret(text))
     throw new RefusedError("bad_secret", `the URL of the token's page was given in place of ${subject}`, {

@@ -15,7 +15,10 @@ export const FOUNDING_WINDOW_MS = 24 * 3_600_000;
 export const OPEN_TOKEN_SIZE =
   "an open token keeps its size; get a join URL for the running cluster with `quorate adopt --endpoints URL`, and resize that";
 
-/** Signs a descriptor that lets machines found the cluster for `windowMs`. The read only learns the service's time. */
+/**
+ * Creates a signed token, by signing a descriptor that lets machines found the cluster for `windowMs`. It reads the
+ * token first only to learn the service's time.
+ */
 export async function createToken(
   token: ManagedToken,
   settings: TokenSettings,
@@ -54,7 +57,10 @@ export function resizeToken(token: ManagedToken, size: number, mayShrink = false
   });
 }
 
-/** Reads the token first, to compare this machine's clock with the service's. @throws the errors of `SignedToken`. */
+/**
+ * Deletes a signed token. It reads the token first, to compare this machine's clock with the service's.
+ * @throws the errors of `SignedToken`.
+ */
 export async function deleteToken(token: ManagedToken): Promise<void> {
   await token.read();
   token.checkClock();

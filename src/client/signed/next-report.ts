@@ -13,20 +13,21 @@ export interface ClusterView {
   /** Lower-case hex. */
   readonly clusterId: string;
   readonly members: readonly ReportedMember[];
-  /** Also true if the user may not ask, so that some member reports at once. */
+  /** Also true if the user has no permission to read the status, so that at least one member reports without delay. */
   readonly isLeader: boolean;
-  /** The leader's ID. Like the alarms, it is absent if the user may not ask. */
+  /** The leader's ID. Like the alarms, it is absent if the user has no permission to read the status. */
   readonly leader?: string | undefined;
   readonly alarms?: readonly ReportedAlarm[] | undefined;
-  /** Set if there is no quorum to ask. The members are then those of the last report. */
+  /** Set if the cluster has no quorum. The members then come from the last report. */
   readonly isOutage?: boolean;
 }
 
 export type ReportContent = Omit<Report, "token" | "time">;
 
 /**
- * Chooses the report to build on. A service can hide a resize from one member, and let that member's sequence overtake
- * the others'. So a report that lacks a known resize does not replace the kept one.
+ * Chooses the report to build on: the one that this member has `kept`, or the one that the service has `shown`. The
+ * newer one wins, unless it lacks a resize that the other has. Otherwise a service could undo a resize by hiding it
+ * from one member, and letting that member's sequence number overtake the others'.
  */
 export function trustedReport<R extends Report>(kept: R | undefined, shown: R | undefined): R | undefined {
   if (kept === undefined || shown === undefined) return kept ?? shown;
@@ -57,7 +58,7 @@ export function nextReport(
     clientPort,
     srvName,
     resizedAt,
-    // A manual restore can give a cluster the ID of a replaced one.
+    // Never list the cluster as replacing itself. A manual restore can give it the ID of a cluster that was replaced.
     replaces: last?.replaces?.filter((id) => id !== clusterId),
     succeeds: last?.succeeds,
     clusterId,
@@ -75,7 +76,10 @@ function keepAgentPort(member: ReportedMember, last: Report | undefined): Report
   return agentPort === undefined ? member : { ...member, agentPort };
 }
 
-/** Whether the service already shows what `next` says, in the report that directly precedes it. */
+/**
+ * Whether `next` is unnecessary, because the service shows the directly preceding report, and that has the same
+ * content.
+ */
 export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
   const same = [
     "clusterId",

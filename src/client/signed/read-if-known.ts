@@ -2,7 +2,7 @@
 import { hasCode } from "#lib/errors.ts";
 import type { VerifiedState } from "./verify-state.ts";
 
-/** @returns undefined if the service does not know the token. @throws the other errors of `SignedToken`. */
+/** Reads the token, or returns undefined if the service does not know it. @throws the other errors of `SignedToken`. */
 export async function readIfKnown(token: {
   read(): Promise<VerifiedState>;
 }): Promise<VerifiedState | undefined> {

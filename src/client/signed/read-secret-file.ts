@@ -4,10 +4,13 @@ import { codeOf, RefusedError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { isJoinUrl } from "./join-url.ts";
 
-/** By path: what a pipe has delivered, because it does so only once. A file is read again, so that it can be corrected. */
+/**
+ * The text read from each pipe, by path, because a pipe can be read only once. A regular file is read again each time,
+ * so that the operator can correct it.
+ */
 const pipedTexts = new Map<string, string>();
 
-/** @returns the text without surrounding white space. @throws RefusedError bad_secret */
+/** Returns the file's text without surrounding white space. @throws RefusedError bad_secret */
 export function readSecretFile(file: string): string {
   try {
     const text = pipedTexts.get(file) ?? readFileSync(file, "utf8").trim();

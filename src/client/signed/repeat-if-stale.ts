@@ -1,7 +1,7 @@
-/** Lets any number of reporters run at once. */
+/** Retries a change of a token that has lost a race, so that any number of reporters can run at once. */
 import { hasCode } from "#lib/errors.ts";
 
-/** A reporter that loses against others this often gives up. The winners have reported by then. */
+/** A reporter gives up after losing this many races. The winners have reported by then. */
 const ATTEMPTS_MAX = 5;
 
 /** Runs `attempt` again if the token has changed between its read and its post. */

@@ -2,7 +2,10 @@
 
 /** The Date header has whole seconds and takes time to arrive, so the service's clock may be this far ahead of it. */
 const UNCERTAINTY_MS = 2000;
-/** A larger step back is a correction of the service's clock, which would reject the stamps that went on rising. */
+/**
+ * A larger step back means that the service's clock was corrected. Our stamps must then go back too, or the service
+ * would reject them.
+ */
 const STEP_BACK_MS_MAX = 30_000;
 
 /** All times are in milliseconds since 1970. */
@@ -11,14 +14,16 @@ export class ServiceClock {
   #offsetMs: number | undefined;
   #lastStamp = 0;
 
-  /** @param date The time in a response that has just arrived. */
+  /** Records the service's time from the Date header of a response that has just arrived. */
   observe(date: number): void {
     this.#offsetMs = date - performance.now();
   }
 
   /**
-   * Returns the time for the next message, which is later than the last one's.
-   * @param ownTime Used if it agrees with the service's clock, because it is more precise, or if that clock is unknown.
+   * Returns the timestamp for the next message. It is later than the last one, unless the service's clock was
+   * corrected.
+   * @param ownTime This machine's time. It is more precise, so it is used if it agrees with the service's clock, or if
+   * that clock is unknown.
    */
   stamp(ownTime: number): number {
     const estimate = this.#offsetMs === undefined ? ownTime : Math.floor(this.#offsetMs + performance.now());

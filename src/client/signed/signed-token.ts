@@ -1,4 +1,4 @@
-/** Reads and changes a signed token at its service, and believes only what the token's key has signed. */
+/** Reads and changes a signed token at its service, and trusts only what the token's key has signed. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -17,9 +17,12 @@ const REFUSALS: Readonly<Record<number, ErrorCode>> = {
   410: "token_retired",
 };
 const CAUSE_LENGTH_MAX = 400;
-/** The service chooses this part of what we sign, so anything else is ignored. */
+/** The service chooses the challenge and we sign it, so we ignore any challenge that does not have this form. */
 const CHALLENGE = /^[\w-]{1,64}$/;
-/** A check of the members that is closer than this to its report's time was made for that report. */
+/**
+ * A health check within this time of its report was made for that report, so its time is shifted along with the
+ * report's.
+ */
 const CHECK_AGE_MS_MAX = 60_000;
 
 /**
@@ -36,10 +39,10 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
   readonly #clock = new ServiceClock();
   /** Undefined until the service has answered. */
   #challenge: string | undefined;
-  /** The time of the check in the last report that the service has shown. */
+  /** The time of the health check in the last report that the service has shown. */
   #shownCheckTime: number | undefined;
 
-  /** @param service Its URL is the token's, and its key is a creation key. */
+  /** `service` has the token's URL. If it has a key, that is an access key for creating tokens. */
   constructor(service: TokenService, key: Key) {
     this.#service = service;
     this.key = key;
@@ -49,7 +52,7 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     return this.#request({ method: "GET" });
   }
 
-  /** Returns the token's DNS names, without any that the service has made up. */
+  /** Returns the token's DNS names. It drops any name that the service claims but that cannot belong to this token. */
   async readDomains(): Promise<readonly string[]> {
     const { report, descriptor } = await this.read();
     const response = await send(this.#service, { method: "GET", query: "domain", redirect: "manual" });
@@ -63,8 +66,8 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
 
   /**
    * Binds a message to this service, signs it and sends it. A report or an announcement gets the service's time in
-   * place of its own. An envelope is sent as it is.
-   * @returns the state afterwards.
+   * place of its own. An envelope is already signed, and is sent as it is.
+   * @returns the token's state afterwards.
    */
   async post(message: Unsigned | Envelope): Promise<VerifiedState> {
     if ("signature" in message) return this.#send(message);
@@ -72,7 +75,8 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     try {
       return await this.#send(this.#sign(message));
     } catch (error) {
-      // If the token was created again, what a machine says about itself still holds. Other callers must look again.
+      // The token may have been created again, with a new challenge. A message about the sender itself is still true
+      // then, so send it again. For other messages, the caller must read the token first.
       const isAboutSender = message.purpose === "registration" || message.purpose === "announcement";
       if (!isAboutSender || !hasCode(error, "report_stale")) throw error;
       await this.#fetchChallenge();
@@ -107,14 +111,18 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     return this.key.sign({ ...this.#stamp(message), to });
   }
 
-  /** The other messages keep their time, so that a service can neither move a founding window nor postdate a deletion. */
+  /**
+   * Gives a report or an announcement the service's time. Other messages keep their own, so that a service can neither
+   * move a founding window nor postdate a deletion.
+   */
   #stamp(message: Unsigned): Unsigned {
     if (message.purpose !== "report" && message.purpose !== "announcement") return message;
     const time = this.#clock.stamp(message.time);
     if (message.purpose === "announcement" || message.health === undefined) return { ...message, time };
     const { health } = message;
     const ageMs = message.time - health.time;
-    // A repeated check already has the service's time, and must not become fresh again.
+    // A health check that is carried over from an earlier report already has the service's time, and must not look
+    // fresh again.
     if (health.time === this.#shownCheckTime || Math.abs(ageMs) > CHECK_AGE_MS_MAX)
       return { ...message, time };
     return { ...message, time, health: { ...health, time: time - ageMs } };

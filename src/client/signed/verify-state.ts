@@ -1,4 +1,4 @@
-/** Turns the service's answer into messages that the token's own key has signed. */
+/** Turns the service's response into messages that the token's own key has signed. */
 import { RefusedError } from "#lib/errors.ts";
 import type { JsonObject } from "#lib/json-object.ts";
 import {
@@ -21,7 +21,7 @@ export interface VerifiedState {
   readonly report: Verified<Report> | undefined;
   /** The announcements that have neither expired nor been withdrawn. */
   readonly announcements?: readonly Announcement[];
-  /** The service's wish for a fresh report, which nobody has signed. */
+  /** Whether the service asks for a fresh report. Unlike the other fields, this is not signed. */
   readonly isReportDue?: boolean;
 }
 
@@ -29,6 +29,7 @@ export interface VerifiedState {
 export type Verified<M> = M & { readonly envelope: Envelope };
 
 /**
+ * Verifies every message in the response.
  * @param now The service's clock, in milliseconds since 1970. Without it, no announcement counts as expired.
  * @throws RefusedError bad_signature, value_malformed
  */
@@ -38,7 +39,7 @@ export function verifyState(
   now = 0,
 ): VerifiedState {
   const descriptor = first === undefined ? undefined : verifyAs("descriptor", token, first);
-  // The limit keeps a service from making this machine check signatures without end.
+  // Without this limit, a service could make this machine check any number of signatures.
   const founders: readonly unknown[] = Array.isArray(registrations)
     ? registrations.slice(0, descriptor?.size ?? 0)
     : [];
@@ -56,7 +57,10 @@ export function verifyState(
   };
 }
 
-/** @throws RefusedError bad_signature, value_malformed */
+/**
+ * Verifies a message, and checks that it has the expected purpose.
+ * @throws RefusedError bad_signature, value_malformed
+ */
 export function verifyAs<P extends Purpose>(
   purpose: P,
   token: string,

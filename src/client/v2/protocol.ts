@@ -22,11 +22,11 @@ export interface RegistrationWatcher {
 
 export interface Registered {
   readonly cluster: InitialCluster;
-  /** The member had registered before this call, and maybe ran already. */
+  /** Whether the member had registered before this call, and so may already have run. */
   readonly before: boolean;
 }
 
-/** @param proxy `--discovery-proxy`, or empty. */
+/** Creates the protocol for a discovery URL. @param proxy `--discovery-proxy`, or empty. */
 export function v2Protocol(
   tokenUrl: string,
   proxy: string,

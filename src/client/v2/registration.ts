@@ -29,7 +29,7 @@ import {
 } from "./response.ts";
 
 export type TokenRequest =
-  /** The size, and then the members. */
+  /** Reads the size, and then the members. */
   | { readonly type: "read" }
   | { readonly type: "register"; readonly id: string; readonly value: string }
   | { readonly type: "watchSelf"; readonly id: string; readonly waitIndex: number }
@@ -37,7 +37,7 @@ export type TokenRequest =
 
 export type Step =
   | { readonly type: "request"; readonly request: TokenRequest }
-  /** Wait, then call `resumed`. `reason` is undefined if the pause is not worth reporting. */
+  /** Wait, then call `resume`. `reason` is undefined if the pause is not worth reporting. */
   | { readonly type: "pause"; readonly ms: number; readonly reason: string | undefined }
   /** `before` is true if an earlier process registered this member, which may already have run. */
   | { readonly type: "complete"; readonly cluster: InitialCluster; readonly before: boolean }
@@ -49,8 +49,8 @@ export interface RegistrationRequest extends Registrant {
   /** An observer is a proxy: it has no peer URLs, and waits for the members without registering. */
   readonly role?: "observer";
   /**
-   * `refused` fails if this member is already registered. That registration belongs to another node, or to this node
-   * before it lost its data, and reusing it would break Raft's guarantees.
+   * With `rejected`, the registration fails if this member is already registered. The earlier registration belongs to
+   * another node, or to this node before it lost its data, and reusing it would break Raft's guarantees.
    */
   readonly earlierRegistration?: "refused";
 }
@@ -61,7 +61,7 @@ const PAUSE_LAST_MS = 30_000;
 /** A poll that ends sooner without an event is followed by a pause, because some services never hold polls open. */
 const QUIET_SHORTEST_MS = 1000;
 
-/** Call `start` once. Then follow each `request` step with `answered` and each `pause` step with `resumed`. */
+/** Call `start` once. Then follow each `request` step with `onResponse`, and each `pause` step with `resume`. */
 export class V2Registration {
   readonly #request: RegistrationRequest;
   readonly #id: string;
@@ -98,7 +98,10 @@ export class V2Registration {
     return this.#send(this.#pending);
   }
 
-  /** @param random Jitter in [0, 1), which spreads the retries of nodes that lost the service together. */
+  /**
+   * Handles the response to the last request.
+   * @param random Jitter in [0, 1), which spreads the retries of nodes that lost the service together.
+   */
   answered(response: TokenResponse, random: number): Step {
     try {
       switch (response.type) {
@@ -221,7 +224,10 @@ export class V2Registration {
   }
 }
 
-/** @throws RefusedError size_bad. etcd also exits on an invalid size, and crashes on 0. */
+/**
+ * Parses the size.
+ * @throws RefusedError size_bad. etcd also exits on an invalid size, and crashes on 0.
+ */
 function readSize(text: string): number {
   const size = /^\d{1,15}$/.test(text) ? Number(text) : 0;
   if (size > 0) return size;

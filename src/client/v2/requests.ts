@@ -26,7 +26,7 @@ export async function readV2(service: TokenService): Promise<Listing | Failure> 
   return list.type === "node" ? listingOf(size, list) : list;
 }
 
-/** Returns a failed request as a `Failure`. It rejects only with the abort reason of the signal. */
+/** Sends a request, and returns a `V2Failure` if it fails. It rejects only with the abort reason of the signal. */
 export function sendV2(service: TokenService, request: TokenRequest): Promise<TokenResponse> {
   switch (request.type) {
     case "read":

@@ -74,7 +74,7 @@ export function badEndpoint(reason: string): RefusedError {
   return new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${reason}`);
 }
 
-/** @param etcdIndex The `X-Etcd-Index` header. */
+/** Classifies and parses a response. @param etcdIndex The `X-Etcd-Index` header. */
 export function parseTokenResponse(
   status: number,
   etcdIndex: string | undefined,

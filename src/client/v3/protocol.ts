@@ -80,6 +80,7 @@ export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
 }
 
 /**
+ * Registers the member and waits until the cluster is complete.
  * @throws ClusterFullError; RefusedError size_missing, size_bad, duplicate_id, duplicate_name, duplicate_url,
  * refused_by_service, member_removed; the reason of `signal`.
  */
@@ -161,7 +162,7 @@ class V3Registration {
     throw new ClusterFullError(voters);
   }
 
-  /** @returns false if an earlier process of this node has already registered. */
+  /** Registers this member. Returns false if an earlier process of this node has already done so. */
   async #register({ size, members }: List): Promise<boolean> {
     const { rpc, mark } = this.#tools;
     this.#hasRegistered = true;
@@ -183,7 +184,9 @@ class V3Registration {
     }
   }
 
-  /** @returns the members once the cluster is complete, or undefined if the list must be reloaded. */
+  /**
+   * Watches for new members. Returns them all once the cluster is complete, or undefined if the list must be reloaded.
+   */
   async #wait({ size, revision, members }: List): Promise<readonly RegistryPair[] | undefined> {
     const { rpc, signal, progress } = this.#tools;
     const known = new Map(members.map((pair) => [pair.key, pair]));
@@ -217,7 +220,7 @@ class V3Registration {
   }
 }
 
-/** Accepts a sign, as Go does. @throws RefusedError size_bad */
+/** Parses the size. Like Go, it accepts a sign. @throws RefusedError size_bad */
 function readSize(text: string): number {
   const size = /^[+-]?\d+$/.test(text) ? Number(text) : 0;
   if (size > 0 && size <= SIZE_MAX) return size;

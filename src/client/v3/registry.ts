@@ -42,7 +42,10 @@ export const folderOf = (token: string): string => join("/_etcd/registry", token
 export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
   key.startsWith(`${folder}/members/`) && value.includes("=");
 
-/** quorate answers HTTP on the port of its v3 protocol. Unix sockets are left out. */
+/**
+ * Returns the token's HTTP URL at each endpoint, because quorate also serves HTTP on its v3 port. Unix sockets are left
+ * out.
+ */
 export function httpUrlsOf({ endpoints, useTls, token }: DiscoveryV3Config): readonly URL[] {
   return endpoints
     .map((endpoint) => (endpoint.includes("://") ? endpoint : `${useTls ? "https" : "http"}://${endpoint}`))

@@ -36,14 +36,14 @@ export interface RegistryEvent extends RegistryPair {
 }
 
 export interface DiscoveryRpc {
-  /** @throws RpcError */
+  /** Reads a key or a range of keys. @throws RpcError */
   range(
     key: string,
     rangeEnd?: string,
   ): Promise<{ readonly revision: number; readonly pairs: readonly RegistryPair[] }>;
-  /** @throws RpcError, after which the value may still have been stored. */
+  /** Stores a value. @throws RpcError, after which the value may still have been stored. */
   put(key: string, value: string): Promise<void>;
-  /** Always ends by throwing RpcError, also when `signal` aborts. */
+  /** Watches a range. It always ends by throwing RpcError, even when `signal` aborts. */
   watch(
     key: string,
     rangeEnd: string,
@@ -186,7 +186,7 @@ class GrpcDiscovery implements DiscoveryRpc {
 
 const NO_PAIR: RegistryPair = { key: "", value: "", createRevision: 0 };
 
-/** etcd trims what it reads. */
+/** Decodes a pair, and trims its key and value as etcd does. */
 function pairOf(kv: KeyValue | Encoded): RegistryPair {
   if ("encoded" in kv) return NO_PAIR;
   const { key, value, createRevision } = kv;

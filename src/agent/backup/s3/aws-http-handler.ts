@@ -23,7 +23,7 @@ export interface CallOptions {
   readonly abortSignal?: AbortSignal;
   /** If present, a successful response is streamed, and fails beyond this size. */
   readonly downloadBytesMax?: number;
-  /** The number of steps that the server may take for its response. The default is 1. */
+  /** How many steps of `STEP_MS` the server may take for its response. The default is 1. */
   readonly steps?: number;
   /** Called with the size of each response that is not streamed. */
   readonly onResponse?: (bytes: number) => void;
@@ -31,11 +31,17 @@ export interface CallOptions {
 
 /** A longer response fails, unless it is a download. A page of a listing has 1,000 names of at most 1 KiB. */
 const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
-/** An upload or a download fails unless it moves this much in a step, so a server cannot keep us waiting with a trickle. */
+/**
+ * An upload or a download fails unless it transfers this much every `STEP_MS`, so a server cannot keep us waiting with
+ * a trickle.
+ */
 const STEP_BYTES = 1024 * 1024;
 const STEP_MS = 60_000;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Not every server answers `Expect: 100-continue`. The AWS CLI waits as long. */
+/**
+ * Send the body anyway after this time, because not every server responds to `Expect: 100-continue`. The AWS CLI waits
+ * equally long.
+ */
 const CONTINUE_TIMEOUT_MS = 1000;
 
 export class AwsHttpHandler {
@@ -49,7 +55,7 @@ export class AwsHttpHandler {
     this.#stepMs = stepMs;
   }
 
-  /** Each request has its own connection. @throws EnvironmentError, whose cause tells the library whether to retry. */
+  /** Sends a request on a new connection. @throws EnvironmentError, whose cause tells the library whether to retry. */
   handle(request: HttpRequest, options: object = {}): Promise<{ response: HttpResponse }> {
     return withoutGuard(() => this.#send(request, options));
   }
@@ -108,7 +114,7 @@ export class AwsHttpHandler {
     }
   }
 
-  /** The library calls these two for its own handler's settings, which this one does not have. */
+  /** The library calls these two methods to configure its own handler. Ours has no such settings. */
   updateHttpClientConfig(): void {}
 
   httpHandlerConfigs(): Record<string, never> {
@@ -129,7 +135,10 @@ export class AwsHttpHandler {
   }
 }
 
-/** A large body waits for "100 Continue", because a server that rejects it midway may close before we have read why. */
+/**
+ * Sends the body and awaits the response. A large body waits for "100 Continue", because a server that rejects it
+ * midway may close the connection before we have read the reason.
+ */
 function sendBody(request: ClientRequest, body: Uint8Array | string | undefined): Promise<IncomingMessage> {
   if (!request.hasHeader("expect")) return finishRequest(request, body);
   const send = (): void => {
@@ -169,7 +178,7 @@ async function* limitDownload(
   }
 }
 
-/** The library tries again after this code. */
+/** Creates an error whose cause has the code ETIMEDOUT, which makes the library retry. */
 function timeoutError(message: string): Error {
   return new Error(message, { cause: Object.assign(new Error(message), { code: "ETIMEDOUT" }) });
 }

@@ -26,7 +26,10 @@ type Section = Readonly<Record<string, string | undefined>>;
 /** A value, and its origin for an error message. */
 type Setting = readonly [value: string | undefined, source: string];
 
-/** @throws EnvironmentError that names the invalid setting or the unreadable file. */
+/**
+ * Reads the settings from the environment and the AWS files.
+ * @throws EnvironmentError that names the invalid setting or the unreadable file.
+ */
 export async function readAwsSettings(env: Section): Promise<AwsSettings> {
   const files = [
     locateFile(env, "AWS_CONFIG_FILE", "config"),
@@ -77,7 +80,7 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
     profile,
     region: env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || section["region"],
     endpoint,
-    // Other servers rarely have a DNS name for each bucket.
+    // Servers other than Amazon's rarely have a DNS name for each bucket.
     isPathStyle: style === "path" || (style === "auto" && endpoint !== undefined),
     ca: readBundle(
       findFirst(fromVariable("AWS_CA_BUNDLE"), fromProfile("ca_bundle"), fromVariable("REQUESTS_CA_BUNDLE")),
@@ -90,7 +93,10 @@ function findFirst(...settings: Setting[]): Setting {
   return settings.find(([value]) => value) ?? [undefined, ""];
 }
 
-/** The library treats an unreadable file as empty, and would then send the backups to Amazon instead of the endpoint. */
+/**
+ * Returns the path of an AWS file, and throws if the file exists but is unreadable. The library would treat it as
+ * empty, and would then send the backups to Amazon instead of the configured endpoint.
+ */
 function locateFile(env: Section, variable: string, name: string): string {
   const home = env["HOME"] || homedir();
   const given = env[variable];

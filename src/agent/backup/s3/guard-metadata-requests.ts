@@ -9,7 +9,7 @@ import { http } from "#lib/node-http.ts";
 
 /** A longer response fails. Credentials take about 2 KiB. */
 const RESPONSE_BYTES_MAX = 64 * 1024;
-/** The library's own timeout of a second does not end a trickle. */
+/** The library's own timeout of one second does not stop a response that keeps trickling in. */
 const RESPONSE_TIMEOUT_MS = 5000;
 
 const guarded = new AsyncLocalStorage<((error: Error) => void) | undefined>();
@@ -23,7 +23,10 @@ subscribe("http.client.request.created", (message) => {
   if (onExceeded !== undefined) limitResponse((message as { request: ClientRequest }).request, onExceeded);
 });
 
-/** Rejects as soon as a request of `work` exceeds a limit, because the library would only say that it found nothing. */
+/**
+ * Runs `work`, and rejects as soon as one of its requests exceeds a limit. The library would swallow that error, and
+ * only say that it found nothing.
+ */
 export function guardMetadataRequests<T>(work: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => void guarded.run(reject, work).then(resolve, reject));
 }

@@ -6,7 +6,7 @@ import { AwsHttpHandler } from "./aws-http-handler.ts";
 import { type AwsSettings, readAwsSettings } from "./aws-settings.ts";
 import { guardMetadataRequests } from "./guard-metadata-requests.ts";
 
-/** @throws EnvironmentError that names the invalid setting or the unreadable file. */
+/** Creates the client. @throws EnvironmentError that names the invalid setting or the unreadable file. */
 export async function openS3Client(): Promise<S3Client> {
   const settings = await readAwsSettings(process.env);
   const { profile, endpoint } = settings;
@@ -18,7 +18,7 @@ export async function openS3Client(): Promise<S3Client> {
     ...(endpoint === undefined ? { ignoreConfiguredEndpointUrls: true } : { endpoint }),
     forcePathStyle: settings.isPathStyle,
     credentials: settings.keys ?? findCredentials(settings, requestHandler),
-    // Other servers rarely have AWS's newer checksums.
+    // Servers other than Amazon's rarely support the newer checksums.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     requestHandler,
@@ -31,7 +31,7 @@ export async function openS3Client(): Promise<S3Client> {
   return client;
 }
 
-/** Adds what the library's error for a response leaves out. */
+/** Adds advice to the library's error if the server wants another addressing style, or is not an S3 server at all. */
 function explainResponse(cause: unknown, { isPathStyle, files }: AwsSettings): unknown {
   const { name, message, $metadata } = cause as Partial<S3ServiceException>;
   const status = $metadata?.httpStatusCode;
@@ -52,7 +52,10 @@ function explainResponse(cause: unknown, { isPathStyle, files }: AwsSettings): u
   );
 }
 
-/** Asks the instance metadata service. Most other servers accept any region, and AWS redirects to the right one. */
+/**
+ * Asks the instance metadata service for the region. The fallback is safe, because most other servers accept any
+ * region, and AWS redirects to the right one.
+ */
 function findRegion(profile: string): Promise<string> {
   return guardMetadataRequests(() => new S3Client({ profile }).config.region()).catch(() => "us-east-1");
 }

@@ -29,7 +29,10 @@ export function locateStaged(own: DataLocation): DataLocation {
   return relocate(own, join(agentFolder(own.dataDir), "staged"), "staged");
 }
 
-/** A separate log stays beside `--wal-dir` and gets a suffix, because a rename cannot cross file systems. */
+/**
+ * Returns the location of `own` under another data directory. A separate WAL directory stays beside `--wal-dir` and
+ * gets a suffix, because a rename cannot cross file systems.
+ */
 function relocate(own: DataLocation, dataDir: string, suffix: string): DataLocation {
   const paths = dataPaths(own);
   const wal = resolve(paths.wal);

@@ -10,12 +10,14 @@ import { scanDatabase } from "./scan-database.ts";
 import { statData } from "./stat-data.ts";
 import { statDatabase } from "./stat-database.ts";
 
-/** The inspection fails if the files change under this many readings. */
+/** The inspection fails if the files have changed during this many reads in a row. */
 const READINGS_MAX = 5;
 
 /**
- * The member may run. A write can make a file look damaged, so damage counts only if two readings find it, and no file
- * has changed meanwhile. @returns undefined without data. @throws EnvironmentError
+ * Inspects the data, even while the member runs. A concurrent write can make a file look damaged, so damage only counts
+ * if two reads find it and no file has changed meanwhile.
+ * @returns undefined if there is no data.
+ * @throws EnvironmentError
  */
 export function inspectData(location: DataLocation): StoredData | undefined {
   let suspected: string | undefined;

@@ -6,7 +6,11 @@ import type { Logger } from "#lib/log/logger.ts";
 import { type DataLocation, locateStaged } from "./data-location.ts";
 import { clearData, moveDurably } from "./move-data-aside.ts";
 
-/** Each step removes its own precondition, so another call continues after a crash. @throws EnvironmentError, or a system error. */
+/**
+ * Moves the staged data into place. It skips the steps that are already done, so calling it again after a crash
+ * finishes the job.
+ * @throws EnvironmentError, or a system error.
+ */
 export function installStaged(location: DataLocation, logger: Logger): void {
   const own = dataPaths(location);
   const staged = dataPaths(locateStaged(location));

@@ -32,7 +32,7 @@ interface DatabaseHead {
   readonly members: readonly Member[];
 }
 
-/** Checks the whole log, but only the head of the database. @throws EnvironmentError */
+/** Opens the files. It checks the whole log, but only the head of the database. @throws EnvironmentError */
 export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
   const log = new StoredLog(wal);
   const own = findOwnDatabase(snapshots);
@@ -47,7 +47,8 @@ export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
     snapshot: { index: start.index, path: toPath(start) },
     database,
     appliedIndex,
-    // etcd applies a committed entry while it still writes that entry to its log.
+    // The database can be ahead of the log, because etcd applies a committed entry while it is still writing that entry
+    // to its log.
     lastEntry: { term: end.term, index: Math.max(end.index, appliedIndex) },
     readEntries: (after) => log.readEntries(after, end.index),
   };
@@ -72,7 +73,8 @@ function chooseDatabase(
     .map((format) => join(folder, `${paddedHex(needed)}.snap.${format}`))
     .find((path) => existsSync(path));
   if (received !== undefined) return readHead(received);
-  // A database that was never used has no index. One that etcd has created in place of a lost file has no members either.
+  // Accept a database that has no index because it was never used. If it has no members either, etcd has created it in
+  // place of a lost file.
   if (own?.index === 0 && own.members.length > 0) return own;
   throw new EnvironmentError(
     "backend_behind",

@@ -28,7 +28,8 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
       const isSeparate = !wal.startsWith(member + sep) && existsSync(wal);
       const walTo = isSeparate ? `${wal}.${basename(folder)}` : undefined;
       syncPath(dataDir);
-      // The log goes first. After a crash, a database without a log is rejected, but a log alone would start.
+      // Move the log first, in case we crash in between: a member does not start on a database without a log, but it
+      // would start on a log alone.
       if (walTo !== undefined) moveDurably(wal, walTo);
       moveDurably(member, join(folder, "member"));
       logger.warn("moved this member's data aside", { reason, to: folder, "wal-to": walTo });
@@ -43,7 +44,10 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
   }
 }
 
-/** Like `moveDataAside`, but creates no folder for a machine without data. @throws also a system error. */
+/**
+ * Like `moveDataAside`, but creates no folder for a machine without data.
+ * @throws the errors of `moveDataAside`, or a system error.
+ */
 export function clearData(location: DataLocation, reason: string, logger: Pick<Logger, "warn">): void {
   const { member, snapshots, wal } = dataPaths(location);
   const hasData = [snapshots, wal, join(member, "wal")].some((path) => existsSync(path));
@@ -52,7 +56,7 @@ export function clearData(location: DataLocation, reason: string, logger: Pick<L
   else rmSync(member, { recursive: true, force: true });
 }
 
-/** Finds the folder of a move that a crash has interrupted after the log, so that the database follows its log. */
+/** Finds the folder of a move that crashed after it had moved the log, so that the database ends up with its log. */
 function findUnfinished(location: DataLocation, wal: string): string | undefined {
   if (existsSync(wal)) return undefined;
   return listAside(location)
@@ -61,7 +65,7 @@ function findUnfinished(location: DataLocation, wal: string): string | undefined
     .findLast((folder) => !existsSync(join(folder, "member")));
 }
 
-/** Renames a file or a folder, so that it survives a power failure. */
+/** Renames a file or a folder, and syncs both parent folders so that the rename survives a power failure. */
 export function moveDurably(from: string, to: string): void {
   renameSync(from, to);
   for (const folder of new Set([dirname(to), dirname(from)])) syncPath(folder);

@@ -1,7 +1,10 @@
 /** Explains the failures of the file system. */
 import { codeOf, EnvironmentError, isExpected, messageOf } from "#lib/errors.ts";
 
-/** @param action Follows "cannot". @throws EnvironmentError data_dir instead of a system error. */
+/**
+ * Runs `work`, and turns a system error into EnvironmentError data_dir.
+ * @param action The words after "cannot" in the error message.
+ */
 export function onDisk<T>(action: string, work: () => T): T {
   try {
     return work();
@@ -10,7 +13,7 @@ export function onDisk<T>(action: string, work: () => T): T {
   }
 }
 
-/** Returns every error but a system error unchanged. */
+/** Turns a system error into EnvironmentError data_dir, and returns any other error unchanged. */
 export function explainDiskError(action: string, cause: unknown): unknown {
   if (isExpected(cause) || codeOf(cause) === "") return cause;
   return new EnvironmentError("data_dir", `cannot ${action}: ${messageOf(cause)}`, {

@@ -16,7 +16,9 @@ import { explainDiskError } from "./on-disk.ts";
 import { replayMembers } from "./replay-members.ts";
 import { statDatabase } from "./stat-database.ts";
 
-/** A file that cannot be read proves nothing about its contents, so its codes are not among these. */
+/**
+ * The codes that prove damage. The codes for an unreadable file are not among them, because its contents may be intact.
+ */
 const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "backend_behind"] as const;
 
 /**
@@ -26,12 +28,12 @@ const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "b
 export function readData(location: DataLocation): StoredData | undefined {
   const data = describeData(location);
   const { member, wal } = dataPaths(location);
-  // The files of a running member change while they are read.
+  // A running member's files change while we read them, and can look damaged. Taking the lock throws in that case.
   if (data?.damage !== undefined && existsSync(member)) lockDataDir(location.dataDir, wal).release();
   return data;
 }
 
-/** Reads the IDs at the head of the log, which may be in use. @returns undefined unless they are readable. */
+/** Reads the IDs at the head of the log, which may be in use. Returns undefined if they cannot be read. */
 export function readIdentity(location: DataLocation): ReturnType<Disk["readIdentity"]> {
   try {
     const { clusterId, nodeId } = readMetadata(dataPaths(location).wal);
@@ -43,7 +45,11 @@ export function readIdentity(location: DataLocation): ReturnType<Disk["readIdent
   }
 }
 
-/** Reads the files once. The caller must rule out that a running member has caused the damage. @throws EnvironmentError */
+/**
+ * Reads the files once and describes them. If it reports damage, the caller must rule out that a running member's
+ * writes have caused it.
+ * @throws EnvironmentError
+ */
 export function describeData(
   location: DataLocation,
   readContents?: (files: MemberFiles, memberId: bigint) => DataContents,
@@ -66,7 +72,7 @@ export function describeData(
     if (!(error instanceof EnvironmentError) || !DAMAGE.some((code) => hasCode(error, code)))
       throw explainDiskError("read the member's data", error);
     if (error.code !== "log_gone") return { ...data, damage: error.problem };
-    // The log is only in another place than --wal-dir says.
+    // If the log is in its default place, then --wal-dir is wrong and the data is not damaged.
     if (walExists(dataPaths({ ...location, walDir: "" }).wal)) throw error;
     return { ...data, damage: `${error.problem} (--wal-dir)` };
   }

@@ -31,12 +31,13 @@ const OPTIONS: V3Options = {
   // No time passes here, and a member raises a short TTL to its own minimum when it loads the lease.
   leases: { minTtl: 1, retryMs: 0, checkpointMs: undefined, isCheckpointKept: false },
   auth: { tokens: undefined, hashPassword: (password) => hashPassword(password, DEFAULT_COST) },
-  // A quota rejects an entry only through an alarm, which is in the log itself.
+  // A quota only rejects entries through an alarm, and that alarm is itself in the log.
   quotaBytes: Number.POSITIVE_INFINITY,
 };
 
 /**
- * Locks the data, and passes `use` a bbolt file with every entry. That file may be the member's own, so `use` only reads it.
+ * Locks the data, and passes `use` a bbolt file in which every entry is applied. That file may be the member's own, so
+ * `use` must only read it.
  * @param workFolder Must exist, and have room for two copies of the database.
  * @throws EnvironmentError, RefusedError, or a system error.
  */
@@ -96,12 +97,14 @@ async function copyToSqlite(source: string | undefined, target: string): Promise
 }
 
 /**
- * A request that fails here, for example for lack of a permission, has failed on the members too. etcd 3.4 does not store
- * its index after every kind of request, so a few are applied again, exactly as its own restart would do.
+ * Applies the entries and ignores their results: a request that fails here, for example for lack of a permission, has
+ * failed on the members too. etcd 3.4 does not store its index after every kind of request, so a few requests are
+ * applied twice, exactly as they would be when it restarts.
  */
 function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
   const machine = runToEnd(V3Machine.opening(backend, OPTIONS));
-  // The version selects the checks. It is not stored, because the new cluster's member decides on its own.
+  // The cluster version selects which checks apply. We do not store it, because the new cluster's member decides on its
+  // own version.
   let clusterVersion = readVersion(backend) || undefined;
   for (const entry of entries) {
     const { index, term } = entry;
@@ -116,10 +119,10 @@ function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
   }
 }
 
-/** A change of the members counts as empty. @throws EnvironmentError unknown_entry */
+/** Decodes an entry's request. A membership change counts as empty. @throws EnvironmentError unknown_entry */
 function readPayload({ type, index, data }: Entry): EntryPayload {
   if (type !== EntryType.normal) return { type: "empty" };
-  // The state machines keep views into a request, and the log's reader reuses its buffer.
+  // Copy the data, because the state machines keep views into a request, and the log's reader reuses its buffer.
   const payload = orRefusal(() => decodePayload(new Uint8Array(data)));
   if (payload instanceof RefusedError) throw unknownEntryError(index, payload.problem);
   if (payload.type === "v3" && commandIn(payload.request) === undefined)

@@ -17,14 +17,17 @@ import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MemberFiles } from "./member-files.ts";
 
-/** The list is empty for a learner that has received nothing yet. @throws EnvironmentError, or a system error. */
+/**
+ * Returns the members. The list is empty for a learner that has received nothing yet.
+ * @throws EnvironmentError, or a system error.
+ */
 export function replayMembers(files: MemberFiles): ReportedMember[] {
   const stored = files.database?.members ?? [];
-  // The database is only the second choice, because some releases of etcd 3.5 never update a member there.
+  // Prefer the snapshot to the database, because some releases of etcd 3.5 never update a member in the database.
   const restored = files.snapshot.index === 0 ? createCluster([]) : readSnapshot(files.snapshot.path);
   const cluster = restored ?? createCluster(stored);
   for (const entry of files.readEntries(restored === undefined ? files.appliedIndex : files.snapshot.index)) {
-    // An unreadable entry has changed no member: etcd stops there, and a node skips it.
+    // Skip an unreadable entry, which cannot have changed a member: etcd stops at such an entry, and a node skips it.
     orRefusal(() =>
       entry.type === EntryType.normal ? applyAttributes(cluster, entry) : applyChange(cluster, entry, stored),
     );
@@ -50,7 +53,10 @@ function createCluster(members: readonly Member[]): Cluster {
   return cluster;
 }
 
-/** The log also holds the changes that every member has rejected. */
+/**
+ * Applies a membership change only if it passes the check, because the log also holds changes that every member has
+ * rejected.
+ */
 function applyChange(cluster: Cluster, entry: Entry, stored: readonly Member[]): void {
   const change = confChangeIn(entry);
   if (change?.version !== 1) return;
@@ -59,7 +65,10 @@ function applyChange(cluster: Cluster, entry: Entry, stored: readonly Member[]):
   if (cluster.check(change, 0n, learnersMax) === undefined) cluster.applyChecked(change, 0n);
 }
 
-/** A member publishes its name and client URLs with a v2 request up to etcd 3.5, and with a v3 request since. */
+/**
+ * Applies a member's name and client URLs. Up to etcd 3.5 a member publishes them with a v2 request, and since then
+ * with a v3 request.
+ */
 function applyAttributes(cluster: Cluster, { data }: Entry): void {
   const payload = decodePayload(data);
   if (payload.type === "v2") cluster.applyRequest(payload.request, 0n);

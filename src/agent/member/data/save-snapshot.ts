@@ -7,7 +7,10 @@ import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { checkSnapshot, type DatabaseScan } from "./scan-database.ts";
 
-/** The space that remains for the member's next log segments, of 64 MB each. A larger snapshot takes longer, and so needs more. */
+/**
+ * The space to leave free for the member's next log segments, of 64 MB each. A larger snapshot takes longer, so the
+ * reserve grows with it.
+ */
 const RESERVE_BYTES = { min: 64_000_000, max: 256_000_000 };
 
 /**

@@ -18,7 +18,10 @@ export interface DatabaseScan {
 
 const LEFT = utf8Encode(LEFT_KEY);
 
-/** @throws the errors of `readDatabaseFile`. */
+/**
+ * Scans the database, and returns its index, its revision and the members that have left.
+ * @throws the errors of `readDatabaseFile`.
+ */
 export function scanDatabase(path: string): DatabaseScan {
   return readDatabaseFile(path, (file) => {
     for (const bucket of BUCKETS) file.values(bucket);
@@ -35,7 +38,10 @@ export function scanDatabase(path: string): DatabaseScan {
   });
 }
 
-/** Scans a file of `etcdctl snapshot save`. @throws also RefusedError snapshot_hash. */
+/**
+ * Checks the hash of a file from `etcdctl snapshot save`, and scans it.
+ * @throws RefusedError snapshot_hash, or the errors of `scanDatabase`.
+ */
 export async function checkSnapshot(path: string): Promise<DatabaseScan> {
   await checkSnapshotHash(path);
   return scanDatabase(path);

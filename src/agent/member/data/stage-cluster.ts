@@ -13,12 +13,18 @@ import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { DataLocation } from "./data-location.ts";
 import { scanDatabase } from "./scan-database.ts";
 
-/** They describe a change of the old cluster's members, and the new cluster's machines would wait for its end. */
+/**
+ * These keys describe a membership change of the old cluster. If they were kept, the new cluster's machines would wait
+ * for it to finish.
+ */
 const OBSOLETE_KEYS = [JOIN_LOCK_KEY, JOIN_RECORD_KEY].map((key) => utf8Encode(key));
 
 /**
- * @param path A bbolt file. @param target Must be empty. It is durable afterwards.
- * @returns the IDs of the members that had left. @throws EnvironmentError, RefusedError, or a system error.
+ * Builds the data directory from a database.
+ * @param path A bbolt file.
+ * @param target Must be empty. It is durable afterwards.
+ * @returns the IDs of the members that had left.
+ * @throws EnvironmentError, RefusedError, or a system error.
  */
 export async function stageCluster(
   path: string,

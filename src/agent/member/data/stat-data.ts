@@ -19,7 +19,8 @@ export function statData(location: DataLocation): DataStats {
   let bytes = 0;
   for (const path of [...filesEnding(".wal", wal), ...filesEnding("", snapshots)]) {
     const stats = onDisk("read the member's data", () => statSync(path, { throwIfNoEntry: false }));
-    // Even a reader of an SQLite file changes its shared memory, and creates an empty log.
+    // Skip shared memory and empty files: merely reading an SQLite database changes its `-shm` file, and creates an
+    // empty `-wal` file.
     if (stats === undefined || stats.size === 0 || path.endsWith("-shm")) continue;
     fingerprint += `${path} ${stats.ino} ${stats.size} ${stats.mtimeMs}\n`;
     bytes += stats.size;

@@ -1,4 +1,7 @@
-/** Reads a member's log without holding its entries in memory. It changes no file, so a torn tail is only left out. */
+/**
+ * Reads a member's log without holding its entries in memory. It changes no file, so it skips a torn tail instead of
+ * repairing it.
+ */
 
 import type { LogPosition } from "#agent/rules/log-position.ts";
 import { decoded, nextState } from "#etcd/wal/contents.ts";
@@ -8,14 +11,14 @@ import { mismatch, unusable } from "#etcd/wal/wal-error.ts";
 import { EMPTY_HARD_STATE, type Entry } from "#raft/message.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 
-/** Entries of one term that were written one after the other, and never overwritten. It begins at this path and offset. */
+/** A run of consecutive entries of one term that were never overwritten. `path` and `offset` locate its first entry. */
 interface Run extends Pick<LocatedRecord, "path" | "offset"> {
   readonly term: number;
   readonly first: number;
   last: number;
 }
 
-/** Everything throws EnvironmentError wal_corrupt, wal_mismatch or wal_open. */
+/** The constructor and all methods may throw EnvironmentError wal_corrupt, wal_mismatch or wal_open. */
 export class StoredLog {
   /** The snapshots that a member could start from, the newest first. */
   readonly marks: readonly LogPosition[];
@@ -67,7 +70,7 @@ export class StoredLog {
     throw mismatch(this.#directory, `entry ${next} is missing`);
   }
 
-  /** An entry replaces all entries at its index and after it. */
+  /** Adds an entry to the runs. It replaces all entries at its index and after it. */
   #add({ index, term }: Entry, { path, offset }: LocatedRecord): void {
     const runs = this.#runs;
     const current = runs.at(-1);
@@ -81,7 +84,9 @@ export class StoredLog {
     runs.push({ term, first: index, last: index, path, offset });
   }
 
-  /** @param index The first entry that is needed, or undefined for the whole log. */
+  /**
+   * Reads the records from the segment that holds the entry `index`, or from the start of the log if that is undefined.
+   */
   *#readRecords(index: number | undefined): Generator<LocatedRecord> {
     const directory = this.#directory;
     try {

@@ -14,13 +14,18 @@ import { measureSnapshots } from "./measure-snapshots.ts";
 import { stopProcesses } from "./orphan.ts";
 import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
 
-/** Older output is dropped. */
+/** Only this much of the member's latest output is kept. */
 const LOG_CHARACTERS_MAX = 8192;
-/** After the exit, a process that the member has started may hold the log open. */
+/**
+ * How long to wait for the rest of the log after the exit. A process that the member has started may hold the pipe
+ * open.
+ */
 const LOG_DRAIN_MS = 500;
-/** The time between SIGTERM and SIGKILL. A wrapper such as `docker run` can only pass on the first. */
+/**
+ * The time between SIGTERM and SIGKILL. We send both, because a wrapper such as `docker run` can only pass on SIGTERM.
+ */
 const GRACE_MS = 300;
-/** A killed member gets this long to let go of its files. */
+/** How long to wait for a killed member to release its files. */
 const RELEASE_MS = 3000;
 const POLL_MS = 50;
 
@@ -29,12 +34,14 @@ export class ChildMember implements MemberProcess {
   readonly #child: ChildProcess;
   readonly #settings: AgentSettings;
   readonly #onDescendants: () => void;
-  /** If the child is a script without `exec`, the real member is among these, and no signal reaches it by itself. */
+  /**
+   * If the child is a script without `exec`, the real member is among these, and signals to the child do not reach it.
+   */
   #descendants: readonly ProcessIdentity[] = [];
   #log = "";
   #isStopping = false;
 
-  /** @param onDescendants Called when the child is found to have started other processes. */
+  /** `onDescendants` is called when the child turns out to have started other processes. */
   constructor(child: ChildProcess, settings: AgentSettings, onDescendants: () => void) {
     this.#child = child;
     this.#settings = settings;
@@ -60,10 +67,13 @@ export class ChildMember implements MemberProcess {
     return { ...status, snapshotBytes: measureSnapshots(this.#settings.member) };
   }
 
-  /** etcd and the node both hand over the leadership when they get SIGTERM, which needs no login. */
+  /**
+   * Stops the member gracefully. etcd and the node both hand over the leadership on SIGTERM, so the agent need not log
+   * in for that.
+   */
   shutDown(): Promise<MemberExit> {
     this.#findDescendants();
-    // A node takes a second signal as the order to exit at once.
+    // Send the signal only once, because a node exits immediately on a second one.
     if (!this.#isStopping) this.#child.kill("SIGTERM");
     this.#isStopping = true;
     return this.exited;
@@ -76,12 +86,12 @@ export class ChildMember implements MemberProcess {
     await waitUntilUnused(this.#settings.member);
   }
 
-  /** Returns how much the member has written to disks so far, or 0 if the system does not say. */
+  /** Returns how many bytes the member has written to disk so far, or 0 if the system does not report that. */
   countDiskBytes(): number {
     return [this.#child, ...this.#descendants].reduce((sum, { pid }) => sum + readWrittenBytes(pid), 0);
   }
 
-  /** Sends no SIGTERM first, so the exit counts as a failure. */
+  /** Kills the member without a SIGTERM first, so the exit counts as a failure. */
   killAtOnce(): void {
     this.#findDescendants();
     this.#child.kill("SIGKILL");
@@ -106,7 +116,10 @@ function readWrittenBytes(pid: number | undefined): number {
   }
 }
 
-/** etcd ends a clean shutdown by raising the signal again. */
+/**
+ * Returns the exit code as a shell would, except that SIGTERM and SIGINT count as 0: etcd ends a clean shutdown by
+ * raising the signal again.
+ */
 function toExitCode({ exitCode, signalCode }: ChildProcess): number {
   if (signalCode === "SIGTERM" || signalCode === "SIGINT") return 0;
   return signalCode === null ? (exitCode ?? 1) : 128 + constants.signals[signalCode];

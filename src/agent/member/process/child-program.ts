@@ -51,7 +51,10 @@ export class ChildProgram implements MemberProgram {
     return this.startWith(flags, keepsLog);
   }
 
-  /** @param flags etcd's settings for a first start, by flag name. Undefined for a start with data. */
+  /**
+   * Starts the member.
+   * @param flags etcd's settings for a first start, by flag name. Undefined for a start with data.
+   */
   async startWith(
     flags: Readonly<Record<string, string>> | undefined,
     keepsLog = false,
@@ -83,7 +86,10 @@ export class ChildProgram implements MemberProgram {
     return member;
   }
 
-  /** systemd and Kubernetes only see the agent. It exits with its member, and they then restart both. */
+  /**
+   * Kills the member if it hangs. systemd and Kubernetes only watch the agent, but the agent exits with its member, and
+   * they then restart both.
+   */
   async #killIfHung(member: ChildMember): Promise<void> {
     const { settings, watchdogMs } = this.#command;
     const exited = new AbortController();
@@ -98,13 +104,16 @@ export class ChildProgram implements MemberProgram {
     member.killAtOnce();
   }
 
-  /** @returns false if no member runs. */
+  /** Passes a signal on to the member. Returns false if no member is running. */
   forward(signal: NodeJS.Signals): boolean {
     return this.#child?.kill(signal) ?? false;
   }
 }
 
-/** The member tells systemd itself when it is ready. The agent stays the main process, and pings the watchdog. */
+/**
+ * Adjusts systemd's variables, so that the member reports readiness itself, while the agent stays the main process and
+ * pings the watchdog.
+ */
 function adaptToSystemd({ argv, environment }: Launch): Launch {
   const changes = { MAINPID: String(process.pid), WATCHDOG_USEC: undefined, WATCHDOG_PID: undefined };
   return { argv, environment: environment["NOTIFY_SOCKET"] ? { ...environment, ...changes } : environment };

@@ -3,14 +3,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { requestMember } from "#wire/client/http-client.ts";
 import type { OwnPort } from "../own-port.ts";
 
-/** Silence is counted in probes and not by the clock, so that a suspended machine misses only one. */
+/**
+ * The timeout is counted in missed probes and not by the clock, so that suspending the machine costs only one probe.
+ */
 const PROBES_PER_TIMEOUT = 6;
-/** etcd and the node answer this once they have read their log, and need neither a quorum nor their database for it. */
+/**
+ * etcd and the node respond to this request once they have read their log. They need neither a quorum nor their
+ * database for it.
+ */
 const PROBE = { method: "GET", path: "/raft/probing", responseBytesMax: 4096 } as const;
 
 /**
- * Waits until a member that has answered before is silent for `timeoutMs`. A rejection, for example of an expired
- * certificate, is a sign of life. So is disk traffic, because a node that defragments may block until it has finished.
+ * Waits until a member that has responded before has been silent for `timeoutMs`. A rejection, for example of an
+ * expired certificate, shows that the member is alive. So do writes to disk, because a node may block until a
+ * defragmentation has finished.
  * @returns false if `signal` aborts first.
  */
 export async function detectHang(

@@ -3,9 +3,12 @@ import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import type { MemberSettings } from "../agent-settings.ts";
 
-/** It is neither HTTP nor TLS, so nobody takes this machine for a dead member that had its address. */
+/**
+ * The greeting is neither HTTP nor TLS, so that nobody mistakes this machine for a dead member that used to have its
+ * address.
+ */
 const ANSWER = "quorate: no member runs here yet\n";
-/** Further connections to one port are dropped. */
+/** Connections to one port beyond this number are dropped. */
 const CONNECTIONS_MAX = 256;
 
 /** Implements `MemberProgram.holdPeerPorts`. */

@@ -1,11 +1,12 @@
-/** Shows how far a member has got with a snapshot, which its metrics do not tell before the transfer has ended. */
+/** Measures a member's progress in receiving a snapshot, which its metrics do not show until the transfer has ended. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { dataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { MemberSettings } from "../agent-settings.ts";
 
 /**
- * Adds the database to the largest other file beside it. Failed transfers can leave more files behind.
+ * Returns the size of the database plus that of the largest other file in its folder. Only the largest counts, because
+ * failed transfers can leave more files behind.
  * @returns undefined if the folder cannot be read.
  */
 export function measureSnapshots(member: MemberSettings): number | undefined {

@@ -1,4 +1,7 @@
-/** Finds and stops a member that has outlived its agent, which can happen without a cgroup: if `setpriv` is missing, or behind a script. */
+/**
+ * Finds and stops a member that has outlived its agent. Without a cgroup, that can happen if `setpriv` is missing, or
+ * if a wrapper script has started the member.
+ */
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -22,7 +25,10 @@ const POLL_MS = 50;
 const IDENTITY = v.object({ pid: v.number(), startedAt: v.string() });
 const RECORD = v.object({ ...IDENTITY.entries, descendants: v.array(IDENTITY), folder: v.string() });
 
-/** Only logs a failure, because a member must start on a full disk. @param folder The agent's folder. */
+/**
+ * Records the member's processes in the agent's folder. A failure is only logged, because a member must also start on a
+ * full disk.
+ */
 export function recordMember(folder: string, pid: number, logger: Logger): void {
   try {
     const record = {
@@ -36,7 +42,11 @@ export function recordMember(folder: string, pid: number, logger: Logger): void 
   }
 }
 
-/** The caller must hold the agent's lock, which proves that the member has no agent. @throws EnvironmentError data_dir_in_use */
+/**
+ * Stops the recorded member if it is still running. The caller must hold the agent's lock, which proves that the member
+ * has no agent.
+ * @throws EnvironmentError data_dir_in_use
+ */
 export async function stopOrphan(folder: string, logger: Logger): Promise<void> {
   const recorded = readRecord(folder).filter(isRunning);
   if (recorded[0] === undefined) return;
@@ -53,9 +63,9 @@ export async function stopOrphan(folder: string, logger: Logger): Promise<void> 
   );
 }
 
-/** @returns those that could not be stopped. */
+/** Stops the processes with SIGTERM and then SIGKILL. Returns those that are still running. */
 export async function stopProcesses(all: readonly ProcessIdentity[]): Promise<readonly ProcessIdentity[]> {
-  // A node takes a second signal as the order to exit at once.
+  // Signal each process only once, because a node exits immediately on a second signal.
   const distinct = new Map(all.map((each) => [each.pid, each]));
   for (const signal of ["SIGTERM", "SIGKILL"] as const) {
     for (const each of distinct.values()) signalProcess(each, signal);
@@ -68,7 +78,7 @@ export async function stopProcesses(all: readonly ProcessIdentity[]): Promise<re
 function readRecord(folder: string): readonly ProcessIdentity[] {
   try {
     const record = v.parse(RECORD, parseJsonObject(readFileSync(join(folder, FILE), "utf8")));
-    // A copy of a data directory names the member that runs in the original.
+    // Ignore the record in a copied data directory, because it names the member that runs in the original.
     return record.folder === identifyFolder(folder) ? [record, ...record.descendants] : [];
   } catch {
     return [];

@@ -9,7 +9,7 @@ const ETCD_VERSION = /(?:etcd Version: |"etcd-version": ?")(3\.\d{1,3}\.[\w.+-]{
 const NODE_VERSION = /^quorate Version: |quorate-version/m;
 const MINORS = Object.keys(ETCD_RELEASES) as readonly MinorVersion[];
 
-/** @param output The output of `--version`, or the log of a start. */
+/** Parses the output of `--version`, or the log of a start. */
 export function parseProgramVersion(
   output: string,
   etcd: Pick<EtcdCommand, "readSetting">,
@@ -21,7 +21,8 @@ export function parseProgramVersion(
   }
   const [, own] = ETCD_VERSION.exec(output) ?? [];
   if (own === undefined) return undefined;
-  // Late releases of 3.4 have this flag for a downgrade. The trial start has rejected it for all others.
+  // Late releases of 3.4 have this flag for a downgrade. With any other release, the trial start would have failed on
+  // it.
   const followsNext = /^(?:1|t|true)$/i.test(etcd.readSetting("next-cluster-version-compatible"));
   return { own, newest: followsNext ? ETCD_RELEASES["3.5"] : undefined };
 }

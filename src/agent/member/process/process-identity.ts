@@ -4,14 +4,14 @@ import { readFileSync, readlinkSync } from "node:fs";
 
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Only good for comparing. */
+  /** An opaque value, only useful for comparing. */
   readonly startedAt: string;
 }
 
 /** The position of `starttime` among the fields after `state`. Source: proc_pid_stat(5). */
 const START_TIME_FIELD = 18;
 
-/** @returns undefined if the process has ended, or if the system does not say when it started. */
+/** Returns a process's identity, or undefined if it has ended or the system does not say when it started. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   try {
     const startedAt = process.platform === "linux" ? readProc(pid) : askPs(pid);
@@ -25,7 +25,7 @@ export function isRunning({ pid, startedAt }: ProcessIdentity): boolean {
   return identifyProcess(pid)?.startedAt === startedAt;
 }
 
-/** Does nothing if the process has ended or belongs to another user. */
+/** Sends a signal, unless the process has ended or belongs to another user. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): void {
   try {
     if (isRunning(identity)) process.kill(identity.pid, signal);
@@ -34,7 +34,10 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
   }
 }
 
-/** Finds what a wrapper script has started without `exec`. The list is empty unless this is Linux. */
+/**
+ * Lists a process's descendants, such as those that a wrapper script has started without `exec`. It only finds them on
+ * Linux.
+ */
 export function listDescendants(pid: number): readonly ProcessIdentity[] {
   try {
     const ids = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];

@@ -11,7 +11,7 @@ const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.j
 /** The command that `bin/quorate` runs for a node. */
 const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
 
-/** @throws EnvironmentError program_missing */
+/** Spawns the member, and resolves once it has started. @throws EnvironmentError program_missing */
 export async function spawnMember({ argv, environment }: Launch, stdio: StdioOptions): Promise<ChildProcess> {
   const [name = "", ...args] = argv;
   const commandLine = [...findSetpriv(), ...resolveProgram(name), ...args];
@@ -29,7 +29,7 @@ export async function spawnMember({ argv, environment }: Launch, stdio: StdioOpt
 }
 
 /**
- * Returns the words that run a program. `quorate` always means this installation, which need not be on the PATH.
+ * Returns the arguments that run a program. `quorate` always means this installation, which need not be on the PATH.
  * @throws EnvironmentError program_missing
  */
 export function resolveProgram(name: string): readonly string[] {
@@ -42,7 +42,10 @@ export function resolveProgram(name: string): readonly string[] {
   return [requireProgram(name, "give its full path after --")];
 }
 
-/** Returns the words that make Linux kill a program when its parent dies, or none if that is not possible here. */
+/**
+ * Returns the command prefix that makes Linux kill a program when its parent dies. It is empty if that is not possible
+ * here.
+ */
 function findSetpriv(): readonly string[] {
   const setpriv = findProgram("setpriv");
   if (setpriv === undefined) return [];

@@ -14,29 +14,34 @@ import type { EtcdCommand } from "../etcd-command.ts";
 import { parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 
-/** A program that has neither failed nor asked by then passes. */
+/** A program passes the trial if it has neither failed nor contacted our fake peer within this time. */
 const TRIAL_MS = 30_000;
 const OUTPUT_CHARACTERS_MAX = 65_536;
 const LINE_CHARACTERS_MAX = 600;
-/** etcd got far enough, but runs in another network, such as a container's. */
+/**
+ * This error means that etcd got far enough, but could not reach our fake peer from its network, for example in a
+ * container.
+ */
 const HAS_ASKED = /cannot fetch cluster info/;
 /** Go's wording. */
 const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
 
 /**
- * @returns the program's version, if it tells it.
+ * Runs a trial start, and returns the program's version if it reveals one.
  * @throws RefusedError flags or listen_failed, EnvironmentError, or the signal's reason.
  */
 export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<ProgramVersion | undefined> {
   const folder = join(agentFolder(etcd.config.dataDir), "trial");
   const logged = parseProgramVersion(await runTrial(etcd, [], folder, signal), etcd);
-  // The log may be elsewhere.
+  // The output has no version if etcd writes its log elsewhere.
   return logged ?? askVersion(etcd, folder, signal);
 }
 
 /**
- * A script may drop `--version` and start etcd, so this run needs a trial's precautions too.
- * @param folder It is created and removed. @throws EnvironmentError, or the signal's reason.
+ * Runs the program with `--version`. A wrapper script may drop that flag and start etcd, so this needs the same
+ * precautions as a trial.
+ * @param folder A temporary folder, which this function creates and removes.
+ * @throws EnvironmentError, or the signal's reason.
  */
 export async function askVersion(
   etcd: EtcdCommand,
@@ -53,8 +58,8 @@ export async function askVersion(
 
 /**
  * Starts etcd in an empty folder, as a new member whose only peer is this process. etcd asks that peer for the members
- * after it has opened everything, and is ended at that moment. It never serves, and never sees the member's data.
- * @returns its output.
+ * after it has opened everything, and we kill it at that moment. It never serves, and never sees the member's data.
+ * @returns etcd's output.
  */
 async function runTrial(
   etcd: EtcdCommand,
@@ -108,7 +113,10 @@ async function runTrial(
   }
 }
 
-/** etcd prints its usage after a bad flag, and a stack trace after a panic. Otherwise its last line has the reason. */
+/**
+ * Finds the reason in a failed start's output. That is the last line, unless etcd has gone on to print its usage after
+ * a bad flag, or a stack trace after a panic.
+ */
 function reasonIn(output: string): string {
   const lines = output.trim().split("\n");
   const line = lines.find((each) => /^(?:flag |invalid |panic: )/.test(each)) ?? lines.at(-1) ?? "";

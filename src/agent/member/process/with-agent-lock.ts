@@ -8,7 +8,10 @@ import type { Logger } from "#lib/log/logger.ts";
 import { agentFolder } from "../agent-folder.ts";
 import { stopOrphan } from "./orphan.ts";
 
-/** Stops the member that an earlier agent has left behind, and then runs `work`. @throws EnvironmentError data_dir_in_use */
+/**
+ * Takes the agent's lock, stops any member that an earlier agent has left behind, and then runs `work`.
+ * @throws EnvironmentError data_dir_in_use
+ */
 export async function withAgentLock<T>(dataDir: string, logger: Logger, work: () => Promise<T>): Promise<T> {
   const lock = tryLock(dataDir, logger);
   try {

@@ -90,7 +90,8 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
 async function createJoinUrl(values: AdoptValues, server: string | undefined): Promise<void> {
   const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find((url) => url !== undefined && isJoinUrl(url));
   if (oldUrl === undefined) return adoptEndpoints(values, server ?? values.server);
-  // The access key is for the new token's service, which may be another one.
+  // Do not send the access key to the old token's service. It is meant for the new token's service, which may be a
+  // different one.
   const reading = { ...values, accessKeyFile: "" };
   const oldToken = openToken(oldUrl, reading);
   const oldServer = getServer(oldUrl);
@@ -148,7 +149,10 @@ function printWarnings({ members }: ReportContent): void {
   for (const warning of members.flatMap(warningsAbout)) printNote(`warning: ${warning}`);
 }
 
-/** A new machine finds the cluster through the peer URLs, and changes its members through the client URLs. */
+/**
+ * Returns warnings about a member that would hinder a replacement. A new machine must reach the peer URLs to find the
+ * cluster, and the client URLs to change its members.
+ */
 function warningsAbout({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
   if (name === "") return [`member ${id} was added, but has never started; start it, or remove it`];
   const kinds = [

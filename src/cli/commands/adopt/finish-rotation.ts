@@ -11,7 +11,10 @@ import { plural } from "#lib/plural.ts";
 import { printable } from "#lib/terminal/printable.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
 
-/** It is safe to repeat. @throws RefusedError rotation_incomplete, backup_missing; the errors of `SignedToken` and `BackupStore`. */
+/**
+ * Deletes the old token, and on request its backups. It is safe to repeat.
+ * @throws RefusedError rotation_incomplete, backup_missing; the errors of `SignedToken` and `BackupStore`.
+ */
 export async function finishRotation(values: AdoptValues): Promise<void> {
   const { signal } = new AbortController();
   const agents = await openAgents(values, signal);

@@ -23,7 +23,10 @@ interface Inspection {
 
 const ONE_AT_A_TIME = "finish that replacement or go back first: see `quorate docs cluster/replace-secret`";
 
-/** @throws RefusedError rotation_incomplete, cluster_unavailable, or the errors of `readEndpoints` and `openAgents`. */
+/**
+ * Reads the cluster from `--endpoints` or from the agents, and the settings from the old token's report.
+ * @throws RefusedError rotation_incomplete, cluster_unavailable, or the errors of `readEndpoints` and `openAgents`.
+ */
 export async function inspectPredecessor(
   joinUrl: string,
   token: SignedToken,
@@ -48,7 +51,8 @@ export async function inspectPredecessor(
   }
   const { cluster, known } = await askAgents({ ...values, discovery: joinUrl });
   if (values.machine.length === 0) return { cluster, known: { ...report, ...known } };
-  // After a leak, the operator names a machine because an intruder may have written the report.
+  // With --machine, inherit nothing from the report. An operator uses that flag after a leak, when an intruder may have
+  // written the report.
   const settings = formatSettings(report ?? {}).join(" ");
   if (settings !== "")
     printNote(

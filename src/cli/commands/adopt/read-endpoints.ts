@@ -11,8 +11,9 @@ import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
 
 /**
+ * Reads all endpoints, and checks that they belong to the same cluster.
  * @param key Supplies the certificates that the flags leave out.
- * @throws RefusedError other_cluster, or the errors of `readCluster` and `clientAccess`.
+ * @throws RefusedError other_cluster, or the errors of `readCluster` and `openClientAccess`.
  */
 export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promise<ClusterView> {
   const { endpoints, cacert, cert, dataDir } = values;
@@ -40,7 +41,7 @@ export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promis
   return must(views[0], () => "no endpoint was given");
 }
 
-/** A join URL does not say whether its cluster uses TLS. */
+/** Tries https and then http, because a join URL does not say whether its cluster uses TLS. */
 async function readEitherScheme(address: string, access: ConnectionOptions): Promise<ClusterView> {
   const problems: string[] = [];
   for (const scheme of ["https", "http"]) {

@@ -103,7 +103,10 @@ function describeKind(secretFile: string, location: string): BackupKind {
   };
 }
 
-/** A join URL in QUORATE_SECRET_FILE does not count, because that variable may be set for other commands. */
+/**
+ * Reads the secret that encrypts the backups. It ignores a join URL in QUORATE_SECRET_FILE, because that variable may
+ * be set for other commands.
+ */
 function readSecret(secretFile: string): string | undefined {
   const fromVariable = process.env[SECRET_VARIABLE]?.trim() || undefined;
   if (secretFile === "") return fromVariable;
@@ -111,7 +114,10 @@ function readSecret(secretFile: string): string | undefined {
   return secretFile === process.env["QUORATE_SECRET_FILE"] && hasJoinSecret(secret) ? fromVariable : secret;
 }
 
-/** Only the encryption limits what a bucket can make us write to the disk, because we verify a download as it arrives. */
+/**
+ * Chooses the encrypted format if there is a secret. A bucket requires that format: it is verified as it arrives, so a
+ * hostile bucket cannot make us fill the disk.
+ */
 function chooseFormat(secretFile: string, location: string): BackupFormat {
   const secret = readSecret(secretFile);
   if (secret === undefined && location.startsWith("s3://"))

@@ -87,7 +87,8 @@ export const copy = defineCommand({
       {
         isLive: live,
         onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
-        // A published copy cannot be repeated, so the keys come first. An SQLite registry carries them inside.
+        // Restore the keys before the copy is published, because a published copy cannot be repeated. An SQLite
+        // registry carries its keys inside.
         beforePublish: () => {
           if (keysTo !== "") changes.push(...restoreServiceFiles(files, keysTo));
         },
@@ -97,7 +98,7 @@ export const copy = defineCommand({
     if ("file" in target) changes.push(...unpackServiceFiles(target.file));
     process.stdout.write(`Registry copied and verified: ${summary}\n`);
     for (const change of changes) printNote(change);
-    // An idle front end leaves no trace in etcd.
+    // Warn for any source in etcd, because we cannot detect an idle front end there.
     if (live || !("file" in source))
       printNote("later changes to the source are not copied; serve only one of the two registries");
     return 0;
@@ -113,7 +114,9 @@ function addressOf(given: string, access: StoreAccess): RegistryAddress {
   return { file: isFile ? given : join(given, REGISTRY_FILE), purpose: "registry" };
 }
 
-/** A log gets a line for each quarter. */
+/**
+ * Returns a progress bar for a terminal. Otherwise it rounds down to steps of 25%, so that a log only gets a few lines.
+ */
 function progressText(done: number, count: number): string {
   return process.stderr.isTTY ? progressBar(done, count) : `${25 * Math.floor((4 * done) / count)}%`;
 }

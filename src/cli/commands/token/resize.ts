@@ -35,7 +35,8 @@ export const resize = defineCommand({
       throw new UsageError(`the size is ${JSON.stringify(given)}`, {
         advice: "expected a number of members, such as 5",
       });
-    // A script's unset variable must not select the cluster of the environment.
+    // An empty argument may come from an unset variable in a script, so it must not default to the cluster in the
+    // environment.
     if (named === "") throw new UsageError("the join URL is empty");
     const size = Number(given);
     const joinUrl = named ?? joinUrlIn(values);
@@ -55,11 +56,14 @@ export const resize = defineCommand({
   },
 });
 
-/** The other `token` commands do not load the member API. */
+/**
+ * Lowers the token's size and removes the surplus members. The import is dynamic, so that the other `token` commands do
+ * not load the member API.
+ */
 async function shrink(removal: Removal, size: number): Promise<void> {
   const { removeMembers } = await import("#agent/membership/remove-members.ts");
   await removeMembers(removal, async (departure) => {
-    // The token keeps its size unless the cluster has a quorum and accepts the credentials.
+    // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
     await departure.roster();
     await resizeToken(removal.token, size, true);
     await departure.shrink(size);

@@ -1,4 +1,4 @@
-/** `quorate token networks` and `quorate token purge`: who uses a service's storage, and the deletion of tokens in bulk. */
+/** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { binarySize } from "#lib/bytes/binary-size.ts";

@@ -12,10 +12,10 @@ const UNITS = [
   ["m", 60_000],
 ] as const;
 
-/** Characters of a problem in the list, which also omits the remedy. `token show` has the whole text. */
+/** The list truncates a problem to this many characters, and omits its advice. `token show` has the whole text. */
 const PROBLEM_LENGTH_MAX = 100;
 
-/** @param now Milliseconds since 1970. */
+/** Formats the table of `token list`. @param now Milliseconds since 1970. */
 export function listText(tokens: readonly TokenSummary[], now: number): string {
   return table([
     ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "AGE", "EXPIRES", "PROBLEM"],
@@ -83,7 +83,10 @@ function healthText({ health, checked_at }: TokenSummary, now: number): string |
   return health && checked_at ? `${health} (checked ${roughly(now - Date.parse(checked_at))} ago)` : health;
 }
 
-/** Clients choose much of this text, so it must not control the operator's terminal. */
+/**
+ * Aligns and escapes the cells. Clients choose much of this text, so it must not be able to control the operator's
+ * terminal.
+ */
 export function table(rows: readonly (readonly (string | undefined)[])[]): string {
   return alignColumns(rows.map((row) => row.map((cell) => printable(cell || "-")))).join("\n");
 }

@@ -112,7 +112,7 @@ so it only names the token unless you add --yes.
     const isSignedUrl = isSigned(page) && page.includes("://");
     const needsSecret =
       isSignedUrl && !hasKey && (isJoinUrl(name) || installedIfReadable(given) === undefined);
-    // Somebody who has only the page's URL needs to hear about the join URL, and not about an admin key.
+    // If the user gave only the page's URL, the error should ask for the join URL, and not for an admin key.
     if (needsSecret) requireJoinUrl(name);
     const details = await (needsSecret
       ? serviceClient(values).delete(name)
@@ -136,7 +136,10 @@ export const token = commandGroup("token", HELP, {
   purge,
 });
 
-/** For a command without an argument. An empty argument is an error instead, because it is usually an unset variable. */
+/**
+ * Finds the join URL for a command without an argument. An empty argument does not get this default, because it usually
+ * comes from an unset variable.
+ */
 function findToken(flags: JoinUrlFlags): string {
   const joinUrl = findJoinUrl(flags);
   if (joinUrl !== undefined) return joinUrl;
