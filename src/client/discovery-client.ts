@@ -78,7 +78,7 @@ const PURGE_NETWORKS_MAX = 100;
  * Each method can reject with the reason of its `signal`, or with one of these errors:
  * - `EnvironmentError`, if a retry may help: `unreachable`, or `service_unavailable` for an overload or a rate limit.
  * - `RefusedError`, if it will not: `usage` or `token_url` for an invalid argument, `token_unknown` (also after expiry or
- *   deletion), `not_a_service` or `no_status` for an unexpected response, and `refused_by_service` for other refusals.
+ *   deletion), `not_a_service` or `no_status` for an unexpected response, and `refused_by_service` for other rejections.
  *
  * @example
  * const client = new DiscoveryClient("http://127.0.0.1:8087");

@@ -61,10 +61,10 @@ export class TokenClient {
 function listingIn(response: Listing | Failure): Listing | undefined {
   if (response.type === "listing") return response;
   if (response.type === "foreign") throw badEndpoint(response.reason);
-  if (response.type !== "refused")
+  if (response.type !== "rejected")
     throw unavailable(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
   if (response.errorCode === V2_ERROR.keyNotFound) return undefined;
-  throw new RefusedError("refused_by_service", response.sentence);
+  throw new RefusedError("refused_by_service", response.message);
 }
 
 function unavailable(reason: string): EnvironmentError {

@@ -163,11 +163,16 @@ export class BackupSchedule {
       return Math.max(1, this.#dueAt - clock.date());
     } catch (error) {
       if (!isExpected(error)) throw error;
-      if (hasCode(error, "cluster_unavailable") && (this.#waitedMs += POLL_MS) < PATIENCE_MS) return POLL_MS;
+      if (hasCode(error, "cluster_unavailable")) {
+        this.#waitedMs += POLL_MS;
+        if (this.#waitedMs < PATIENCE_MS) return POLL_MS;
+      }
       onFailure(error);
       // Old backups that cannot be removed must not delay the next one.
       const dueInMs = this.#dueAt - clock.date();
-      return Math.min(dueInMs > 0 ? dueInMs : intervalMs, RETRY_MS * 2 ** this.#failures++);
+      const retryMs = RETRY_MS * 2 ** this.#failures;
+      this.#failures += 1;
+      return Math.min(dueInMs > 0 ? dueInMs : intervalMs, retryMs);
     }
   }
 

@@ -44,7 +44,8 @@ export class BackupStore {
       const backups = new Map<string, Backup>();
       let count = 0;
       for await (const file of this.#destination.list(format.prefix)) {
-        if (++count > LISTED_MAX) throw new Error(`it has more than ${LISTED_MAX} files`);
+        count += 1;
+        if (count > LISTED_MAX) throw new Error(`it has more than ${LISTED_MAX} files`);
         const info = format.parse(file.name);
         const bytes = Number.isSafeInteger(file.bytes) ? Math.max(0, file.bytes) : 0;
         if (info !== undefined) backups.set(file.name, { ...info, name: file.name, bytes });

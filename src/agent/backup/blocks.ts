@@ -17,13 +17,13 @@ export async function* blocks(
       if (filled === block.length) {
         yield { block, index, isLast: false };
         filled = 0;
-        index = index + 1;
+        index += 1;
         if (sizeOf(index) !== block.length) block = Buffer.alloc(sizeOf(index));
       }
       const piece = chunk.subarray(at, at + block.length - filled);
       block.set(piece, filled);
-      at = at + piece.length;
-      filled = filled + piece.length;
+      at += piece.length;
+      filled += piece.length;
     }
   yield { block: block.subarray(0, filled), index, isLast: true };
 }

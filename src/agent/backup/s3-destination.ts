@@ -115,6 +115,7 @@ export class S3Destination implements Destination {
   }
 
   #open(): Promise<S3Client> {
-    return (this.#client ??= openS3Client());
+    this.#client ??= openS3Client();
+    return this.#client;
   }
 }

@@ -39,10 +39,10 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
     daily = 0,
     weekly = 0,
   } = typeof retention === "number" ? { last: retention } : retention;
-  const { history, witnesses } = selectHistory(listed.toSorted(newestFirst), saved, endedIds);
+  const { history, evidence } = selectHistory(listed.toSorted(newestFirst), saved, endedIds);
   const kept = new Set([
     saved,
-    ...witnesses,
+    ...evidence,
     ...history.filter(({ name }) => heldNames.includes(name)),
     // Always keep the newest. Otherwise two machines that each keep only one backup would remove each other's, and
     // leave none.
@@ -60,14 +60,14 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
  * ended before it. This cluster may be a copy whose original is still running, so an earlier cluster only counts as
  * ended if that is proven, or if it has taken no backup for a long time.
  *
- * `witnesses` are the backups of this cluster that must be kept as evidence. They show when this cluster began, and
+ * `evidence` lists the backups of this cluster that later runs depend on. They show when this cluster began, and
  * since when each earlier cluster has been silent.
  */
 function selectHistory<Backup extends BackupInfo>(
   listed: readonly Backup[],
   saved: Backup,
   endedIds: readonly string[],
-): { history: readonly Backup[]; witnesses: readonly (Backup | undefined)[] } {
+): { history: readonly Backup[]; evidence: readonly (Backup | undefined)[] } {
   const byTime = listed.toSorted((a, b) => a.time - b.time);
   const own = byTime.filter(({ clusterId }) => clusterId === saved.clusterId);
   const lastOfEach = new Map(byTime.map((backup) => [backup.clusterId, backup]));
@@ -88,7 +88,7 @@ function selectHistory<Backup extends BackupInfo>(
   const ids = new Set([saved, ...past].map(({ clusterId }) => clusterId));
   return {
     history: listed.filter(({ clusterId }) => ids.has(clusterId)),
-    witnesses: open.length === 0 ? [] : [own[0], ...open.map(findWitness)],
+    evidence: open.length === 0 ? [] : [own[0], ...open.map(findWitness)],
   };
 }
 

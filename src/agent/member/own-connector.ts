@@ -20,7 +20,8 @@ export function ownConnector(
   return async () => {
     const access = clusterAccess(settings.member, settings.credentials);
     const urls = settings.member.advertiseClientUrls.filter(access.allowsClient);
-    const url = urls[attempts++ % urls.length];
+    const url = urls[attempts % urls.length];
+    attempts += 1;
     if (url === undefined)
       throw new RefusedError("join_denied", "no client URL of this member has TLS for the password", {
         advice: "add an https URL to --advertise-client-urls",

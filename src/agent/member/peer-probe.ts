@@ -62,8 +62,10 @@ export class PeerProbe {
     clusterId: bigint,
   ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
     let pauseCheck: Promise<boolean[]> | undefined;
-    const checkPaused = (): Promise<boolean[]> =>
-      (pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url))));
+    const checkPaused = (): Promise<boolean[]> => {
+      pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url)));
+      return pauseCheck;
+    };
     // If the machine is off, both checks run into their timeouts. Start the second one early, so that they end
     // together.
     const timer = setTimeout(

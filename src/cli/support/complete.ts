@@ -9,7 +9,8 @@ import type { Manual } from "./manual.ts";
  * shell should complete file names.
  */
 export async function complete(root: Manual, line: readonly string[]): Promise<string[] | undefined> {
-  const [before, typed = ""] = [line.slice(0, -1), line.at(-1)];
+  const before = line.slice(0, -1);
+  const typed = line.at(-1) ?? "";
   if (before.includes("--")) return undefined;
   let manual = root;
   let awaited: Flag<unknown> | undefined;

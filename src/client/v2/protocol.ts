@@ -50,7 +50,7 @@ export function v2Protocol(
           backoff: `${(ms / 1000).toFixed(1)}s`,
         });
       };
-      const earlier = mark.exists() ? {} : ({ earlierRegistration: "refused" } as const);
+      const earlier = mark.exists() ? {} : ({ earlierRegistration: "rejected" } as const);
       const request = { ...member, tokenUrl, tls, proxy, ...(role ? { role } : earlier) };
       return (await registerV2(request, { progress, retry, registering: () => mark.put() }, signal)).cluster;
     },

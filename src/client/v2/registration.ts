@@ -52,7 +52,7 @@ export interface RegistrationRequest extends Registrant {
    * With `rejected`, the registration fails if this member is already registered. The earlier registration belongs to
    * another node, or to this node before it lost its data, and reusing it would break Raft's guarantees.
    */
-  readonly earlierRegistration?: "refused";
+  readonly earlierRegistration?: "rejected";
 }
 
 /** The backoff doubles up to the limit, and a successful response resets it. */
@@ -109,7 +109,7 @@ export class V2Registration {
           return this.#tryAgain(response.reason, random);
         case "foreign":
           throw badEndpoint(response.reason);
-        case "refused":
+        case "rejected":
           return this.#refused(response, random);
         case "quiet":
           return this.#quiet(response.afterMs, random);
@@ -137,7 +137,8 @@ export class V2Registration {
   #tryAgain(reason: string, random: number): Step {
     if (this.#pending.type === "register") this.#mayHaveRegistered = true;
     this.#pending = { type: "read" };
-    const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses++);
+    const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses);
+    this.#pauses += 1;
     return { type: "pause", ms: Math.round(ms * (0.5 + random / 2)), reason };
   }
 
@@ -148,21 +149,21 @@ export class V2Registration {
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
 
-  #refused(response: TokenResponse & { readonly type: "refused" }, random: number): Step {
-    const { errorCode, sentence } = response;
+  #refused(response: TokenResponse & { readonly type: "rejected" }, random: number): Step {
+    const { errorCode, message } = response;
     if (errorCode === V2_ERROR.keyNotFound) {
-      throw new RefusedError("token_unknown", `${sentence}: the token does not exist or has expired`, {
+      throw new RefusedError("token_unknown", `${message}: the token does not exist or has expired`, {
         advice: "get a new one with `quorate new` for all members of the cluster",
       });
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
-    if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(sentence, random);
+    if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(message, random);
     if (errorCode === V2_ERROR.eventIndexCleared) return this.#send({ type: "read" });
     if (errorCode !== V2_ERROR.nodeExists || this.#pending.type !== "register")
-      throw new RefusedError("refused_by_service", sentence);
+      throw new RefusedError("refused_by_service", message);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
     if (this.#mayHaveRegistered) return this.#send({ type: "read" });
-    throw duplicateId(this.#id, response.cause === "" ? sentence : response.cause);
+    throw duplicateId(this.#id, response.cause === "" ? message : response.cause);
   }
 
   #succeeded(response: NodeResponse): Step {
@@ -181,7 +182,7 @@ export class V2Registration {
       throw duplicateId(this.#id, `${own.value} has that ID`);
     if (own !== undefined && this.#registeredIndex === undefined && !this.#mayHaveRegistered)
       this.#before = true;
-    if (this.#before && this.#request.earlierRegistration === "refused")
+    if (this.#before && this.#request.earlierRegistration === "rejected")
       throw duplicateId(this.#id, `${this.#value} registered before`);
     const voters = this.#voters();
     const observes = this.#request.role === "observer";

@@ -39,11 +39,11 @@ export interface Listing {
 export type Failure =
   /** A long poll that ended without an event. `afterMs`: how long it lasted. */
   | { readonly type: "quiet"; readonly afterMs: number }
-  /** An etcd v2 error. */
+  /** An etcd v2 error. `message` is its full text, as etcd's client would print it. */
   | {
-      readonly type: "refused";
+      readonly type: "rejected";
       readonly errorCode: number;
-      readonly sentence: string;
+      readonly message: string;
       readonly cause: string;
     }
   /** A temporary failure, after which a write may or may not have been applied. `error` is set if no response came. */
@@ -113,9 +113,9 @@ function readRefusal(status: number, json: Record<string, unknown> | undefined, 
   const because = typeof cause === "string" ? cause : "";
   const at = typeof index === "number" ? index : 0;
   return {
-    type: "refused",
+    type: "rejected",
     errorCode,
-    sentence: `${errorCode}: ${message} (${because}) [${at}]`,
+    message: `${errorCode}: ${message} (${because}) [${at}]`,
     cause: because,
   };
 }

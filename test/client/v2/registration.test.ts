@@ -193,7 +193,7 @@ describe("a member that repeats its v2 registration", () => {
 });
 
 describe("a v2 registration that forbids an earlier registration", () => {
-  const strict = (name: string) => new V2Registration({ ...request(name), earlierRegistration: "refused" });
+  const strict = (name: string) => new V2Registration({ ...request(name), earlierRegistration: "rejected" });
 
   test.each([1, 2])("rejects a member that registered before, with %d of 2 registered", (registered) => {
     const service = new Service(2);
@@ -300,7 +300,7 @@ describe("after a failed request, a v2 registration", () => {
   test("retries if the service could not store the request (error 300)", () => {
     const registration = new V2Registration(request("a"));
     registration.start();
-    const refused: TokenResponse = { type: "refused", errorCode: 300, sentence: "300: disk full", cause: "" };
+    const refused: TokenResponse = { type: "rejected", errorCode: 300, message: "300: disk full", cause: "" };
     expect(registration.answered(refused, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
   });
 });
@@ -345,7 +345,7 @@ describe("a v2 registration that waits for peers", () => {
   });
 
   test("reads the list again when the event history was cleared", () => {
-    const cleared: TokenResponse = { type: "refused", errorCode: 401, sentence: "401: cleared", cause: "" };
+    const cleared: TokenResponse = { type: "rejected", errorCode: 401, message: "401: cleared", cause: "" };
     expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "read" } });
   });
 
@@ -353,7 +353,7 @@ describe("a v2 registration that waits for peers", () => {
     const registration = new V2Registration(request("a"));
     const { step } = drive(registration, new Service(2));
     expect(step.type).toBe("request");
-    registration.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
+    registration.answered({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
     const own = { id: idOf("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
     expect(
       registration.answered({ type: "listing", size: "2", members: [own], index: undefined }, 0),
@@ -412,15 +412,15 @@ describe("a v2 registration fails with an explanation", () => {
     drive(registration, service);
     service.entries.pop();
     service.index++;
-    const step = registration.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
+    const step = registration.answered({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
     expect(failure(drive(registration, service, step).step)).toMatch(/^member_removed/);
   });
 
   test("when the service rejects a request, and quotes the service's message", () => {
     const refused: TokenResponse = {
-      type: "refused",
+      type: "rejected",
       errorCode: 209,
-      sentence: "209: Invalid field (no port)",
+      message: "209: Invalid field (no port)",
       cause: "",
     };
     expect(refusedAtStart(refused)).toBe("refused_by_service: 209: Invalid field (no port)");

@@ -49,9 +49,9 @@ test("an empty 200 response is parsed as a long poll that ended without an event
 test("an etcd v2 error response is parsed into its code, message and cause", () => {
   const body = '{"errorCode":105,"message":"Key already exists","cause":"/t/ab","index":12}';
   expect(read(412, body)).toEqual({
-    type: "refused",
+    type: "rejected",
     errorCode: 105,
-    sentence: "105: Key already exists (/t/ab) [12]",
+    message: "105: Key already exists (/t/ab) [12]",
     cause: "/t/ab",
   });
 });

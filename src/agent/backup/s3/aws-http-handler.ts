@@ -122,7 +122,8 @@ export class AwsHttpHandler {
   }
 
   #getSecureContext(): SecureContext {
-    return (this.#secureContext ??= nodeTls().createSecureContext(chooseTrust(this.#ca)));
+    this.#secureContext ??= nodeTls().createSecureContext(chooseTrust(this.#ca));
+    return this.#secureContext;
   }
 
   #advise(cause: unknown): string | undefined {

@@ -85,10 +85,9 @@ async function runTrial(
     const child = await spawnMember(launch, ["ignore", "pipe", "pipe"]);
     let output = "";
     for (const stream of [child.stdout, child.stderr])
-      stream?.on(
-        "data",
-        (chunk: Buffer) => (output += output.length < OUTPUT_CHARACTERS_MAX ? chunk.toString() : ""),
-      );
+      stream?.on("data", (chunk: Buffer) => {
+        if (output.length < OUTPUT_CHARACTERS_MAX) output += chunk.toString();
+      });
     peer.on("connection", (socket) => socket.destroy());
     const closed = once(child, "close");
     const asked = once(peer, "connection", { signal }).catch(() => undefined);

@@ -69,10 +69,10 @@ function failureOf(answer: Exclude<Failure, { readonly type: "unavailable" }>): 
       return /unable to GET token/i.test(answer.reason)
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.reason };
-    case "refused":
+    case "rejected":
       return answer.errorCode === V2_ERROR.keyNotFound
         ? { type: "unknown" }
-        : { type: "foreign", reason: answer.sentence };
+        : { type: "foreign", reason: answer.message };
     default:
       return answer satisfies never;
   }
