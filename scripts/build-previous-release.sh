@@ -2,8 +2,8 @@
 # Builds the previous release and its packages in .cache/previous-release, for the tests of upgrades. Keeps a finished build.
 set -eu
 # `npm version` rewrites these two lines.
-# Version 0.2.0.
-commit=9e6c6365
+# Version 0.3.0.
+commit=c87422fa
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release
