@@ -30,7 +30,10 @@ export class Agent {
     this.#program = new ChildProgram(this.#command, logger);
   }
 
-  /** Once `run` has begun to supervise, it includes the machine's defaults. */
+  /**
+   * The command and its settings. Once `run` has started the supervisor, this includes the defaults chosen for this
+   * machine.
+   */
   get command(): JoinCommand {
     return this.#command;
   }
@@ -60,7 +63,7 @@ export class Agent {
     }
   }
 
-  /** The dry run. @returns the decision and its reasons. */
+  /** Performs the dry run, and returns the decision and its reasons as lines to print. */
   async explain(): Promise<readonly string[]> {
     const { config, settings, hasJoinUrl } = this.#command;
     const { signal } = new AbortController();
@@ -80,7 +83,7 @@ export class Agent {
     return this.#program.forward(signal);
   }
 
-  /** Without `--listen-status`, the code for it is not even loaded. */
+  /** Opens the port for `--listen-status`. Without that flag, its code is not even loaded. */
   async #openStatusPort(): Promise<StatusPort | undefined> {
     const address = this.#command.statusAddress;
     if (address === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** `quorate join` with an open token or SRV records. They only list the founders, so there is nothing to replace or report. */
+/**
+ * Runs `quorate join` with an open token or SRV records. These only list the founders, so the agent neither replaces
+ * members nor sends reports.
+ */
 import { addAbortListener } from "node:events";
 import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
 import { forgetProxy, inaccessible } from "#etcd/data-dir/data-dir.ts";
@@ -26,7 +29,7 @@ export async function runBootstrapOnly(options: BootstrapOptions, program: Child
   return start.type === "full" ? start : waitForExit(await program.start({ initial: start }), signal);
 }
 
-/** Changes nothing. @returns the decision and its reasons. */
+/** Performs the dry run, and returns the decision and its reasons as lines to print. */
 export async function explainBootstrapOnly(options: BootstrapOptions): Promise<readonly string[]> {
   const { config, logger, signal } = options;
   if (hasData(config)) return [`start with the data in ${config.dataDir}`];
@@ -41,7 +44,7 @@ async function waitForExit(member: MemberProcess, signal: AbortSignal): Promise<
   return { type: "exit", code };
 }
 
-/** @returns etcd's flags for a first start, or undefined for a restart. */
+/** Looks up the members in DNS and returns etcd's flags for a first start. Returns undefined for a restart. */
 async function prepareBySrv({
   config,
   logger,
@@ -57,13 +60,14 @@ async function prepareBySrv({
 async function prepareByToken(options: BootstrapOptions): Promise<Start> {
   const joiner = new OpenJoiner(options);
   const folder = dataPaths(options.config).member;
-  // A machine that cannot store data must find that out before it takes a place in the token.
+  // Check this before registering, so that a machine that cannot store data does not take one of the token's slots.
   checkWritable(folder);
   forgetProxy(options.config.dataDir);
   try {
     return await joiner.prepare();
   } finally {
-    // etcd and nodes take a directory with a member folder for a member's.
+    // Remove the folder if it is empty: etcd and `quorate node` assume that a directory with a member folder holds a
+    // member's data.
     if (readdirSync(folder).length === 0) rmdirSync(folder);
   }
 }

@@ -13,8 +13,9 @@ import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 
 /**
- * Says what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port.
- * @param asksVersion Runs the member's program with `--version`. Doctor must not, because it examines other users' commands.
+ * Explains what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port.
+ * @param asksVersion Whether to run the member's program with `--version`. Doctor must not do that, because it examines
+ * other users' commands.
  */
 export async function explainJoin(
   given: JoinCommand,

@@ -1,4 +1,7 @@
-/** Says what a start would do and why, for `quorate join --dry-run` and doctor. It follows the supervisor's table, and changes nothing. */
+/**
+ * Explains what a start would do and why, for `quorate join --dry-run` and doctor. It uses `chooseNextStep`, as the
+ * supervisor does, but changes nothing.
+ */
 
 import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
@@ -24,7 +27,11 @@ export interface Explanation {
 
 export type ReadVersion = () => Promise<ProgramVersion | undefined>;
 
-/** @param readVersion Without it, the versions are not compared. @throws the errors with which the start would fail. */
+/**
+ * Returns the decision that a start would reach now.
+ * @param readVersion If it is omitted, the program's version is not compared with the cluster's.
+ * @throws the errors with which the start would fail.
+ */
 export function explainStart(
   machine: Machine,
   token: TokenReader,
@@ -53,7 +60,7 @@ async function explain(
     case "exit":
       return { type: "exit", lines: [`do not start: ${formatProblem(step)}`] };
     case "check": {
-      // The reported cluster would call this machine soon after its start.
+      // After a real start, the reported cluster would soon call this machine. Use the report in place of that call.
       await Promise.race([token.refresh(0), machine.clock(signal).sleep(2 * POLL_MS)]);
       const check = {
         data: must(data, () => "only data is checked"),

@@ -7,8 +7,9 @@ import type { AgentSettings } from "./member/agent-settings.ts";
 import { readTokenKey } from "./token/open-token.ts";
 
 /**
- * Keeps a valid join URL, so that a file that is prepared for the next start does not change a running agent's key.
- * A damaged one names no token, so the machine stays with the token that it remembers, and keeps all its state.
+ * Reads the join URL once and stores it in the settings, so that editing its file for the next start does not change a
+ * running agent's key. If the URL is damaged, it names no token, so the machine stays with the token that it remembers
+ * and keeps all its state.
  * @throws EnvironmentError data_dir
  */
 export function pinToken(settings: AgentSettings): AgentSettings {
@@ -21,7 +22,8 @@ export function pinToken(settings: AgentSettings): AgentSettings {
     if (!hasCode(error, "bad_secret")) throw error;
     const state = readStateFile(member.dataDir);
     const last = state.token === undefined ? readPortRecord(member.dataDir) : state;
-    // The member runs with its last certificates, so it still trusts the previous secret if it did then.
+    // The member runs with the certificates from its last start, so if those trusted the previous secret, they still
+    // do.
     return { ...settings, token: { ...token, name: last?.token ?? "", previousName: last?.previousToken } };
   }
 }

@@ -20,14 +20,17 @@ import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.
 import { reportMemory } from "./token/report-memory.ts";
 import { TokenReader } from "./token/token-reader.ts";
 
-/** A new machine rejects a damaged join URL before it writes anything. A machine with data starts even with one. */
+/**
+ * On a new machine, rejects a damaged join URL or an invalid name before anything is written. A machine with data is
+ * not checked, because it must start even with a damaged URL.
+ */
 export function checkFirstStart({ member, token }: AgentSettings, signal: AbortSignal): void {
   if (existsSync(dataPaths(member).member) || existsSync(agentFolder(member.dataDir))) return;
   checkMemberName(member.name);
   openToken(token, signal);
 }
 
-/** The port is not open yet. */
+/** Creates the machine and its agent's port. The caller opens the port. */
 export function createMachine(
   settings: AgentSettings,
   member: MemberProgram,

@@ -1,6 +1,6 @@
 /**
- * The owner of a machine's member and data. It performs the step that rules/next-step.ts chooses, interrupts it when the
- * table gives another, and answers at the agent's port. The simulator runs this class with its own machine.
+ * Owns a machine's member and data. It performs the step that `chooseNextStep` returns, interrupts it when that choice
+ * changes, and handles requests at the agent's port. The simulator runs this class with its own machine.
  */
 
 import { setMaxListeners } from "node:events";
@@ -65,7 +65,7 @@ const SIGNAL_CODES = 128;
 /** How the agent ends: with its member's exit code, or because the cluster does not need it. */
 export type Outcome = { readonly type: "exit"; readonly code: number } | Extract<Start, { type: "full" }>;
 
-/** A verdict leads to the next step. Undefined means to begin again from the disk. */
+/** A peers' verdict is the input for choosing the next step. Undefined means to choose without one. */
 type StepResult = Outcome | PeersVerdict | undefined;
 
 export class Supervisor implements AgentApi {
@@ -126,7 +126,7 @@ export class Supervisor implements AgentApi {
       );
       const wasDriving = this.#local.driving !== undefined;
       await this.#driving;
-      // The others would stay frozen until this machine is back.
+      // Tell the others how the attempt ended, or they would stay frozen until this machine is back.
       if (wasDriving) await this.#greetPeers(this.#life.signal);
       this.#life.abort(this.#stopping.signal.reason);
     }
@@ -176,7 +176,7 @@ export class Supervisor implements AgentApi {
     const previous = this.#driver;
     if (previous?.attempt.id === order.id) return;
     const driver = new AttemptDriver(this.#local, this, order);
-    // The record is reviewed at once, and must not stop this machine's member yet.
+    // Set the driver first: recording triggers `#reviewStep`, which must not stop this machine's member yet.
     this.#driver = driver;
     try {
       driver.record();
@@ -190,7 +190,7 @@ export class Supervisor implements AgentApi {
     this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
   }
 
-  /** The token would otherwise show for minutes that this machine is joining. Anybody with its URL can read the reason. */
+  /** Announces the exit, or the token would show this machine as joining for minutes. The reason is public. */
   async #announceExit({ code, problem }: RefusedError): Promise<void> {
     const local = this.#local;
     if (local.activity.type !== "waiting" || local.data !== undefined) return;
@@ -203,12 +203,12 @@ export class Supervisor implements AgentApi {
     await Promise.race([announcing.catch(() => undefined), clock.sleep(GREETING_MS)]);
   }
 
-  /** Cleans up after the last process. */
+  /** Cleans up whatever the previous agent process has left behind. */
   #resume(): void {
     const { store, data, token } = this.#local;
     const { contact, disk, logger } = this.#machine;
     if (store.current.founding === "install") return;
-    // An emptied machine with another join URL owes nothing to its former cluster.
+    // A machine without data that now has another join URL can forget its former cluster.
     const isReused =
       data === undefined && store.current.token !== undefined && !token.continues(store.current);
     store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
@@ -227,7 +227,7 @@ export class Supervisor implements AgentApi {
     return chooseNextStep({ state, data, report: token.report, peers: this.#peers });
   }
 
-  /** Follows every change of the disk's state or of the token. */
+  /** Interrupts the current step if another one is due. Runs after each change of the state or the token. */
   #review(): void {
     if (this.#driver?.isOpen === false) this.#driver.cancel();
     if (this.#current !== undefined && !isSameStep(this.#current.step, this.#chooseStep()))
@@ -237,17 +237,17 @@ export class Supervisor implements AgentApi {
 
   #takeStep(stop: AbortSignal): Promise<StepResult> {
     const step = this.#chooseStep();
-    // The table must keep giving this step for as long as the member runs.
+    // Keep a verdict, so that `chooseNextStep` returns this step for as long as the member runs.
     if (step.type === "run") this.#peers ??= START;
     const peers = this.#peers;
     return withScope(stop, async (signal, interrupt) => {
       this.#current = { step, interrupt };
       try {
         const result = await this.#perform(step, signal, stop);
-        // A step that was interrupted has seen its requests fail, so its result proves nothing.
+        // Discard the result of an interrupted step. Its requests were aborted, so the result proves nothing.
         if (!signal.aborted || (stop.aborted && result?.type === "exit")) return result;
       } catch (error) {
-        // A member that could not be stopped must not be taken for frozen.
+        // Ignore an interrupted step's errors, unless the member could not be stopped and so is not frozen.
         if (!signal.aborted || (step.type === "run" && error !== signal.reason)) throw error;
       } finally {
         this.#current = undefined;
@@ -302,7 +302,7 @@ export class Supervisor implements AgentApi {
     return Promise.race([this.#greeter.callAll(), this.#machine.clock(signal).sleep(GREETING_MS)]);
   }
 
-  /** Remembers a removal, because the cluster may have no quorum when the question comes up again. */
+  /** Runs `checkRestart`, and stores a removal, because the cluster may have no quorum at the next check. */
   async #check(isDry: boolean, signal: AbortSignal): Promise<RestartDecision> {
     const data = must(this.#local.data, () => "only data is checked");
     const decision = await checkRestart(
@@ -321,16 +321,19 @@ export class Supervisor implements AgentApi {
     return decision;
   }
 
-  /** A member whose own peers are all gone learns only from a call where they are, that it was removed, or that its data is foreign. */
+  /**
+   * Checks the running member against a cluster that has called this agent. If all its known peers are gone, only such
+   * a call can tell it their new addresses, that it was removed, or that its data belongs to another cluster.
+   */
   async #checkIntroduction(): Promise<void> {
     const current = this.#current;
     const { introduction } = this.#greeter;
     if (introduction === undefined || current?.step.type !== "run") return;
     const own = introduction.members.find(({ id }) => id === this.#local.data?.memberId);
-    // It has no vote, so it can stop for the check, which would otherwise take it for its own copy.
+    // Stop a moved learner, which has no vote. The check would mistake it for its own copy while it runs.
     if (isMovedLearner(own, this.#machine.contact)) return current.interrupt();
     const decision = await this.#check(true, this.#life.signal);
-    // The copy that such a check finds is the running member itself.
+    // `id_taken` is harmless here, because the "copy" that the check has found is the running member itself.
     const mayRun = decision.type === "start" || (decision.type === "reject" && decision.code === "id_taken");
     if (mayRun) {
       this.#greeter.introduction = undefined;
@@ -365,7 +368,7 @@ export class Supervisor implements AgentApi {
       const start = await joinCluster(this.#local, getTarget, this.#joinLogger, signal);
       return start.type === "full" ? start : { ...start, clusterId: target.clusterId };
     } catch (error) {
-      // The operator's command shows this reason, and the next recovery may need this machine.
+      // In a recovery, keep trying: the operator's command shows the error, and the next recovery may need us.
       if (!isRecovering || !isExpected(error)) throw error;
       return this.#pause(error.message, signal);
     }
@@ -410,11 +413,11 @@ export class Supervisor implements AgentApi {
     return exit && this.#afterExit(exit, stop);
   }
 
-  /** The agent ends with its member, unless a recovery may need to hear from it or `--rejoin` gives it more to do. */
+  /** The agent exits with its member, unless a recovery may need its status or the machine can rejoin. */
   async #afterExit({ code, log }: MemberExit, stop: AbortSignal): Promise<StepResult> {
     const local = this.#local;
     const outcome = { type: "exit", code } as const;
-    // What is learnt here changes the table's row, and that must not hide the exit code.
+    // The checks below can change the next step. Clear this so that no interruption hides the exit code.
     this.#current = undefined;
     try {
       if (local.store.current.founding === "start" && code !== 0) {
@@ -422,14 +425,14 @@ export class Supervisor implements AgentApi {
         await this.#machine.clock(stop).sleep(RETRY_MS);
         return undefined;
       }
-      // A member that was killed by a signal has said nothing about its data.
+      // An exit by a signal says nothing about the data, so there is nothing to check.
       if (local.data === undefined || code > SIGNAL_CODES) return outcome;
       if (code !== 0) await local.inspectData(stop);
       if (local.data.state === "damaged") return undefined;
       const decision = await this.#check(true, stop);
       const { members, memberId } = local.data;
       const hasLoggedRemoval = code === 0 && members.length > 0 && !members.some(({ id }) => id === memberId);
-      // A removed member exits after every start, and an agent that kept restarting would spoil every plan.
+      // Wait instead: a removed member exits after every start, and a restarting agent invalidates every plan.
       if (decision.type === "start" && (decision.isUnlisted || hasLoggedRemoval))
         return {
           type: "wait",

@@ -1,4 +1,7 @@
-/** The work that goes on whatever step the supervisor is in: it looks at the member, reads the token, calls and announces. */
+/**
+ * The background loop that runs during every step of the supervisor. It polls the member, reads the token, greets the
+ * other agents and posts announcements.
+ */
 import { isExpected } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Greeter } from "./recovery/greeter.ts";
@@ -12,13 +15,16 @@ import { Announcer } from "./token/announcer.ts";
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
 const ROUND_MS = { min: 1000, max: 5000 };
 const TOKEN_AGE_MS = { min: 2000, max: 30_000 };
-/** Without a leader, they grow by one second for this many seconds without a change. */
+/** Without a leader, both grow by one second for every this many seconds without a change. */
 const SLOWDOWN = 30;
 /** One machine cannot tell a lost quorum from its own isolation, so it never advises a recovery. */
 const LEADERLESS =
   "the cluster has no quorum, or this machine is cut off from it; run `quorate status` to see which, and what to do";
 
-/** Runs until the signal aborts. Never rejects. @param checkPlace Runs in each round in which the member has no leader, or a new address. */
+/**
+ * Runs until the signal aborts. Never rejects.
+ * @param checkMembership Runs in each round in which the member has no leader, or has a new address.
+ */
 export async function watchMachine(
   local: LocalMachine,
   greeter: Greeter,
@@ -43,7 +49,8 @@ export async function watchMachine(
       await task();
     } catch (error) {
       if (isExpected(error)) logger.debug(`cannot ${name}`, { error });
-      // `stop` cancels the requests to the service at once, while this loop runs until the member has shut down.
+      // `stop` cancels the requests to the service at once, but this loop runs until the member has shut down. That
+      // cancellation is not a bug.
       else if (!signal.aborted && error !== stop.reason) logBug(logger, name, error);
     }
     running.delete(name);
@@ -70,7 +77,7 @@ export async function watchMachine(
     if (isLeaderless || isAtNewAddress(status))
       void launch("check this member's place in its cluster", checkPlace);
     if (isLeaderless && leaderlessMs >= 2 * ELECTION_MS) logLeaderless(describeExpiry(status) ?? LEADERLESS);
-    // The open connections keep working, so nothing else may fail for a long time.
+    // Warn of an expired certificate now. Open connections keep working, so nothing else may fail for a long time.
     const expiry = describeExpiry(status);
     if (expiry !== undefined && expiry !== loggedExpiry)
       logger.warn("new connections to this member will fail", { reason: expiry });

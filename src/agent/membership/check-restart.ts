@@ -1,4 +1,4 @@
-/** Asks the peers whether the data on this machine may start. */
+/** Asks the peers whether this machine's member may start with the data on its disk. */
 import type { Member } from "#etcd/members/member.ts";
 import { isExpected } from "#lib/errors.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
@@ -22,13 +22,16 @@ const READ_MS = 2000;
 
 export interface RestartCheck {
   readonly data: DataStatus;
-  /** A cluster that has called this machine's agent. */
+  /** A cluster that has called this machine's agent but does not list its member at this address. */
   readonly introduction?: ClusterMembers | undefined;
-  /** Takes no lock. */
+  /** Set for a dry run, which does not take the cluster's lock. */
   readonly isDry: boolean;
 }
 
-/** Intact data is judged only by its own peers, or by a cluster that has called, and never by those that a report names. */
+/**
+ * Decides whether the member may start. For intact data, it only asks the peers in the data's own member list, or a
+ * cluster that has called this agent. It never asks machines that only a report names, because a report can be forged.
+ */
 export async function checkRestart(
   local: LocalMachine,
   check: RestartCheck,
@@ -38,7 +41,7 @@ export async function checkRestart(
     return await withScope(signal, (scope) => judge(local, check, scope));
   } catch (error) {
     if (!isExpected(error)) throw error;
-    // A member starts even with a wrong secret or wrong credentials, and the work beside it logs them.
+    // Intact data starts even with a wrong secret or wrong credentials. The upkeep logs those errors later.
     const { damage } = check.data;
     return damage === undefined ? START : { type: "wait", reason: `${damage}, and ${error.message}` };
   }
@@ -66,7 +69,8 @@ async function judge(
 
   const target = chooseTarget(store.current.lineage, token.report);
   const isUnpromoted = local.countUnpromoted(data.clusterId) > 0 && target?.clusterId === data.clusterId;
-  // Such a log has not reached the learner's own addition, so it holds no vote, and may name no peer to ask.
+  // If an unpromoted learner's log does not include its own addition yet, the log holds no vote, and it may not name
+  // any peer that we could ask.
   const lacksLog = isUnpromoted && !data.members.some(({ id }) => id === data.memberId);
   const other = data.state === "intact" && !lacksLog ? introduction : (introduction ?? target);
   const clusterId = other?.clusterId ?? data.clusterId;
@@ -74,7 +78,7 @@ async function judge(
     ...toNewcomer(machine, token.size ?? 0),
     data: toOwnData(data),
     clusterId: BigInt(`0x${clusterId ?? 0}`),
-    // The data of a learner is only a partial copy, so moving it aside needs nobody's consent.
+    // A learner's data is only a partial copy, so it may be moved aside without `--rejoin`.
     rejoin: machine.policy.rejoin || (isUnpromoted && clusterId === data.clusterId),
     lacksLog,
   };

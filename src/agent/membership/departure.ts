@@ -12,10 +12,13 @@ import type { JoinLock, RunningCluster } from "../rules/survey.ts";
 import type { JoinClock } from "../support/wait-log.ts";
 import { locked, poll, validMs } from "./replacement.ts";
 
-/** An election makes members look unhealthy for a moment, so a rejection or a member's silence must last this long. */
+/**
+ * An election makes members look unhealthy for a moment, so a rejection or a member's silence only counts once it has
+ * lasted this long.
+ */
 const CERTAIN_MS = 3000;
 
-/** Only `roster` opens a connection. The errors are those of RunningCluster. */
+/** Only `readRoster` opens a connection. The methods throw the same errors as those of `RunningCluster`. */
 export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remove"> {
   roster(): Promise<Roster>;
   moveLeader(id: bigint, timeoutMs: number): Promise<void>;
@@ -28,9 +31,9 @@ export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remo
 export interface LeaveRequest {
   /** A member's name, or its ID in hex. */
   readonly name: string;
-  /** Whether the name comes from the member's own disk, and so is no typo. */
+  /** Set if the name was read from the member's own disk, so it cannot be a typo. */
   readonly isOwn?: boolean;
-  /** Returns the token's size, if it is known. Undefined if the removal is forced. */
+  /** Returns the token's size, if it is known. For a forced removal, the function itself is undefined. */
   readonly readSize: (() => Promise<number | undefined>) | undefined;
 }
 
@@ -46,7 +49,10 @@ export class Departure {
   readonly #events: DepartureEvents;
   readonly #endMs: number;
   #urgentAtMs: number;
-  /** Since when the leaving member has neither answered this machine nor sent anything to this leader. */
+  /**
+   * When the leaving member fell silent, meaning that it neither responds to this machine nor sends to the current
+   * leader.
+   */
   #silence: { readonly evidence: string; readonly sinceMs: number } | undefined;
 
   /** @param clock Its `sleep` enforces `timeoutMs`, by rejecting. A removal becomes urgent after half of that time. */
@@ -64,8 +70,10 @@ export class Departure {
   }
 
   /**
-   * The name is resolved once, because a waiting machine with the same name may take the place.
-   * @returns the members instead, if that member is gone already. @throws RefusedError
+   * Removes a member. Its name is resolved to an ID only once, because a waiting machine with the same name may fill
+   * the vacancy.
+   * @returns undefined after a removal, or the current members if the member was already gone.
+   * @throws RefusedError
    */
   async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly Member[] | undefined> {
     const { members } = await this.roster();
@@ -103,7 +111,10 @@ export class Departure {
     );
   }
 
-  /** The token must have the size already, or waiting machines take the places. @throws RefusedError */
+  /**
+   * Removes members until `size` voters remain. Resize the token first, or waiting machines will fill the vacancies.
+   * @throws RefusedError
+   */
   shrink(size: number): Promise<void> {
     return this.#reach(() => Promise.resolve({ size }));
   }
@@ -118,25 +129,27 @@ export class Departure {
         refusedAtMs = decision.type === "refuse" ? (refusedAtMs ?? nowMs) : undefined;
         if (decision.type === "refuse" && nowMs - (refusedAtMs ?? nowMs) >= CERTAIN_MS)
           throw new RefusedError("removal_refused", decision.reason);
-        // A long wait for a successor must not use up the time for handing over the leadership.
+        // Postpone the point of urgency, so that a long wait for a replacement does not use up the time for handing
+        // over the leadership.
         if (decision.type === "hold") this.#urgentAtMs = (nowMs + this.#endMs) / 2;
         if ("reason" in decision) throw toWait(decision);
-        // Only the lock proves that no machine is about to join with the former size.
+        // A removal is finished here. A shrink still takes the lock, to be sure that no machine is about to join with
+        // the old size.
         if (decision.type === "done" && "id" in goal) return true;
         if (await locked(this.#cluster, (lock) => this.#step(goal, lock))) return true;
       }
     });
   }
 
-  /** @returns whether the goal is reached. */
+  /** Performs one step under the lock, and returns whether the goal has been reached. */
   async #step(goal: Goal, lock: JoinLock): Promise<boolean> {
     const startMs = this.#clock.now();
     const seen = await this.#cluster.roster();
     const decision = this.#decide(goal, seen);
     if ("reason" in decision) throw toWait(decision);
-    // Joining machines restore the number of voters in the record.
+    // A shrink clears the record's voter count, because joining machines would grow the cluster back to it.
     const record = "size" in goal ? seen.record && { ...seen.record, voters: 0 } : seen.record;
-    // A learner that is only in the way has not left on purpose, so its machine may join again.
+    // A learner that is removed only because it is in the way has not left on purpose, so its machine may join again.
     const isChosen = decision.type === "remove" && ("size" in goal || decision.member.id === goal.id);
     if (isChosen) await this.#cluster.markLeft(decision.member);
     await lock.write(record?.step === "done" && record.voters === 0 ? undefined : record);
@@ -157,12 +170,12 @@ export class Departure {
 
   #decide(goal: Goal, seen: Roster): LeaveDecision {
     const isUrgent = this.#clock.now() >= this.#urgentAtMs;
-    // A dead member is no copy of the data, so its removal costs none.
+    // A dead member does not count as a copy of the data, so its removal need not wait for the cluster to be complete.
     const isDead = "id" in goal && this.#watchSilence(goal.id, seen) >= CERTAIN_MS;
     return decideLeave(isDead ? { id: goal.id } : goal, seen, isUrgent);
   }
 
-  /** @returns for how long the member has been silent. */
+  /** Tracks the member's silence, and returns how many milliseconds it has lasted. */
   #watchSilence(id: bigint, { healthy, leaderId, receivedBytes }: Roster): number {
     const nowMs = this.#clock.now();
     const evidence = `${leaderId} ${receivedBytes?.get(id)}`;

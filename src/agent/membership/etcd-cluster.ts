@@ -1,4 +1,7 @@
-/** Implements RunningCluster through one connection to one verified member. No call is repeated, here or elsewhere. */
+/**
+ * Implements RunningCluster through one connection to one verified member. No call is retried, not even on another
+ * member.
+ */
 
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
@@ -20,7 +23,7 @@ export class EtcdCluster implements OpenCluster {
   readonly #access: ClusterAccess;
   readonly #probe: PeerProbe;
   #link: MemberLink | undefined;
-  /** The leader at the first survey through that link. */
+  /** The leader at the time of the first survey through the current link. */
   #firstLeaderId: bigint | undefined;
   #connections = 0;
   /** The attempts to connect since the last survey. */
@@ -50,7 +53,7 @@ export class EtcdCluster implements OpenCluster {
       probe.versions(votersOf({ members: agreeing })),
       probe.traffic(agreeing),
     ]);
-    // A member's own claim to lead is not enough.
+    // Drop the metrics of a member that claims to lead, unless the verified member names it as the leader.
     const traffic = [...counted].filter(([id, { isLeader }]) => !isLeader || id === this.#leaderId);
     return {
       connection: this.#connections,
@@ -107,13 +110,16 @@ export class EtcdCluster implements OpenCluster {
     for (const voter of voters) {
       const other = await hashOf(voter, own.revision);
       if (other?.type === "hash" && other.hash === own.hash) return false;
-      // A voter may lag or have compacted, which the next attempt outgrows.
+      // A voter that is lagging or has compacted the revision counts as differing for now. A later attempt gets past
+      // that.
       isCompared ||= other !== undefined;
     }
     return isCompared;
   }
 
-  /** Makes a call that changes nothing, but needs the root role as a member change does. */
+  /**
+   * Checks that the credentials have the root role, which member changes need, by making a call that changes nothing.
+   */
   async checkRole(): Promise<void> {
     await this.#surveyed.call(undefined, Auth.RoleList, {});
   }
@@ -131,7 +137,8 @@ export class EtcdCluster implements OpenCluster {
     if (this.#link !== undefined && this.#link.failure === undefined) return this.#link;
     this.#link?.connection.close();
     const { id: clusterId, peerUrls: given, listed } = this.#location;
-    // The service is asked last, so that it cannot delay a machine that finds the cluster without it.
+    // Add the URLs from the discovery service only from the second attempt on, so that a slow service cannot delay a
+    // machine that finds the cluster without it.
     const peerUrls = [
       ...peerUrlsOf(this.#members),
       ...given,
@@ -159,7 +166,8 @@ export class EtcdCluster implements OpenCluster {
     this.#leaderId = seen.leaderId;
     this.#attempts = 0;
     this.#firstLeaderId ??= seen.leaderId;
-    // Up to etcd 3.5.16, a follower forwards a promotion without the credentials. So the next survey seeks the new leader.
+    // Up to etcd 3.5.16, a follower drops the credentials when it forwards a promotion. So after a leader change, give
+    // up this link, and let the next survey connect to the new leader.
     if (seen.leaderId !== this.#firstLeaderId && seen.leaderId !== link.memberId) {
       link.failure = "the leader has changed";
       throw new EnvironmentError("unavailable", link.failure);

@@ -12,7 +12,10 @@ const DENIALS = [
   "maintenancePermissionDenied",
 ] as const;
 
-/** Converts a failure to the errors of RunningCluster. @param problem Without it, the failure itself names the problem. */
+/**
+ * Awaits a call to a member, and converts its `EtcdError` to one of the errors of `RunningCluster`.
+ * @param problem The start of the error message. If it is undefined, the message is derived from the failure.
+ */
 export async function explained<T>(problem: string | undefined, call: Promise<T>): Promise<T> {
   try {
     return await call;

@@ -1,11 +1,14 @@
-/** If a member and all its peers have new addresses, neither side can dial the other until the member updates its URLs. */
+/**
+ * Finds the new addresses of a member's peers. If a member and all its peers have moved, neither side can dial the
+ * other until the member updates its URLs.
+ */
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import type { LocalMachine } from "../state/local-machine.ts";
 import { withScope } from "../support/with-scope.ts";
 
 /**
- * @param introduction A cluster that has called this machine's agent.
- * @returns the other members' peer URLs, or undefined if this machine's member must not take a place there.
+ * Returns the other members' peer URLs from the list of a cluster that has called this machine's agent. Returns
+ * undefined if that cluster does not have this member, or if the member still runs at its listed address.
  */
 export async function findMovedPeers(
   { machine, data, askOtherAgent }: LocalMachine,
@@ -14,7 +17,7 @@ export async function findMovedPeers(
 ): Promise<readonly string[] | undefined> {
   const own = members.find(({ id }) => id === data?.memberId);
   if (own === undefined || clusterId !== data?.clusterId) return undefined;
-  // The check before the start reached no peer, so this disk may be a copy.
+  // The check before the start did not reach any peer, so it could not rule out that this disk is a copy.
   const isCopy = await withScope(signal, (scope) =>
     machine.openMembers(askOtherAgent, scope).isServing({ ...own, id: BigInt(`0x${own.id}`) }),
   );

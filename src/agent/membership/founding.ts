@@ -39,20 +39,20 @@ export interface TokenState {
 }
 
 export interface FoundingPorts {
-  /** `TokenReader`, with its errors. */
+  /** Implemented by `TokenReader`, which documents the errors. */
   readonly token: {
     readonly key: { readonly token: string };
     /** The newest report so far. */
     readonly report: Report | undefined;
-    /** The pause that the last response asked for. */
+    /** The Retry-After of the last response. */
     readonly retryAfterMs?: number;
     read(): Promise<TokenState>;
     post(message: Omit<SignedRegistration, "token"> | Envelope): Promise<TokenState>;
     checkClock(): void;
   };
-  /** `PeerProbe`: the views of the peers that answer. */
+  /** Implemented by `PeerProbe`. Returns the member lists of the peers that respond. */
   readonly probe: { views(urls: readonly string[]): Promise<readonly PeerView[]> };
-  /** `FounderChecks`, with its errors. */
+  /** Implemented by `FounderChecks`, which documents the errors. */
   readonly checks: {
     beforeRegistration(others: readonly SignedRegistration[]): Promise<void>;
     beforeStart(others: readonly SignedRegistration[]): Promise<void>;
@@ -86,9 +86,12 @@ export type FoundingStep =
 export class Founding {
   readonly #self: Founder;
   readonly #ports: FoundingPorts;
-  /** The newest descriptor so far, so that the service cannot take it back. */
+  /** The newest descriptor so far. It is kept so that the service cannot roll it back. */
   #descriptor: TokenState["descriptor"];
-  /** Why this machine is no founder. It stays set, or spare machines would found a cluster after a registry loss. */
+  /**
+   * Why this machine must not be a founder. It is never cleared, or spare machines would found a second cluster after
+   * the service has lost its registry.
+   */
   #excluded: string | undefined;
   #registeredAt = Number.POSITIVE_INFINITY;
   #change = { state: "", atMs: 0 };
@@ -119,7 +122,10 @@ export class Founding {
     }
   }
 
-  /** The next step of `begin`. Changes nothing. @throws the errors of `begin`. */
+  /**
+   * Returns the step that `begin` would take next, without changing anything.
+   * @throws the errors of `begin`.
+   */
   async look(): Promise<FoundingStep> {
     try {
       return await this.#decide(await this.#ports.token.read());
@@ -134,7 +140,7 @@ export class Founding {
     const step = await this.#decide(state);
     if (step.type !== "register") return step;
     await this.#ports.checks.beforeRegistration(this.#listOthers(state.registrations));
-    // The checks take time, in which the other founders may have gone on.
+    // The checks take time, so read the token again: other founders may have registered meanwhile.
     const current = await this.#readOrRestore();
     const next = await this.#decide(current);
     return next.type === "register" ? this.#decide(await this.#register(current.registrations)) : next;
@@ -162,12 +168,13 @@ export class Founding {
       return awaitReport("the token has no founders");
     const count = `${registrations.length} of ${descriptor.size} founders have registered`;
     const outside = this.#outsideWindow(descriptor);
-    // The window binds only founders. Any other machine stays, because a recovery may need its answer or its backups.
+    // A machine that is excluded keeps waiting even after the founding window has ended, because a recovery may need
+    // its status or its backups.
     if (this.#excluded !== undefined)
       return awaitReport(outside === undefined ? this.#excluded : `${outside}, ${this.#excluded}`);
     if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
       return { type: "wait", reason: `${count}: ${namesOf(registrations)}` };
-    // The token has just been completed, or the service has lost registrations.
+    // If a founder already runs, then either the token was completed just now or the service has lost registrations.
     if ((await this.#ports.probe.views(urlsOf(registrations))).length > 0)
       return awaitReport(`only ${count}, but one of them already runs`);
     this.#ports.token.checkClock();
@@ -178,7 +185,10 @@ export class Founding {
     return { type: "register", reason: count };
   }
 
-  /** @returns the cluster, or why this machine must not found it. */
+  /**
+   * Makes the last checks before founding. Returns the initial cluster, or the reason why this machine must not found
+   * it.
+   */
   async #found(descriptor: Descriptor, { registrations }: TokenState): Promise<InitialCluster | string> {
     const token = foundingToken(this.#ports.token.key.token, registrations);
     const names = registrations.map(({ name }) => name);
@@ -197,7 +207,7 @@ export class Founding {
     const probed = await this.#ports.probe.views([
       ...new Set([...urls, ...reported.flatMap(({ members }) => urlsOf(members))]),
     ]);
-    // The agent's other work reads the token too, so a report may have arrived during the probe.
+    // Other parts of the agent read the token too, so a report may have arrived during the probe.
     const latest = this.#ports.token.report;
     for (const view of latest === undefined ? probed : [viewOf(latest), ...probed]) {
       if (view.clusterId !== clusterId)
@@ -209,13 +219,14 @@ export class Founding {
       }
     }
     checkFounderProtection(this.#self.protection, others);
-    // The machine may have been paused during the probe.
+    // Check the window again, because the machine may have been paused during the probe.
     return this.#outsideWindow(descriptor) ?? cluster;
   }
 
   /**
-   * Leaves out the registrations that this machine may replace: its disk's, and that of an earlier disk with its name and
-   * address. One that has replaced this process's own belongs to a running rival, so the two never take turns.
+   * Lists the other founders' registrations. It leaves out those that this machine may replace: the one with its nonce,
+   * and any from an earlier disk with the same name and address. A registration that is newer than this process's own
+   * always counts as another founder's, so that two running machines do not keep replacing each other.
    */
   #listOthers(registrations: readonly SignedRegistration[]): readonly SignedRegistration[] {
     const nonce = this.#ports.mark.read();
@@ -246,7 +257,10 @@ export class Founding {
     });
   }
 
-  /** If a copy of this disk has taken over the registration, this machine goes on as a new one. */
+  /**
+   * If a copy of this disk has taken over the registration, drops the nonce, so that this machine continues as a new
+   * one.
+   */
   #yieldToCopy({ registrations }: TokenState): void {
     const { mark } = this.#ports;
     const nonce = mark.read();
@@ -254,7 +268,10 @@ export class Founding {
     if (own !== undefined && own.time > this.#registeredAt && !isTwin(own, this.#self)) mark.remove();
   }
 
-  /** Until the cluster runs, only its waiting founders can bring back a token that the service has lost. */
+  /**
+   * Reads the token, and creates it again if the service has lost it. Until the cluster runs, only the waiting founders
+   * can do that.
+   */
   async #readOrRestore(): Promise<TokenState> {
     const { token } = this.#ports;
     const descriptor = this.#descriptor;
@@ -275,7 +292,7 @@ export class Founding {
       this.#change = { state, atMs: this.#ports.clock.now() };
   }
 
-  /** @returns undefined inside the founding window. */
+  /** Returns why this machine's clock is outside the founding window, or undefined if it is inside. */
   #outsideWindow({ time, foundUntil }: Descriptor): string | undefined {
     const date = this.#ports.clock.date();
     if (date > foundUntil) return `the token's founding window ended at ${iso(foundUntil)}`;
@@ -303,11 +320,11 @@ export class Founding {
   }
 }
 
-/** @throws the error, unless waiting may help. */
+/** Converts an error to a reason to wait. Rethrows the error if waiting cannot help. */
 function reasonToWait(error: unknown): string {
   if (error instanceof EnvironmentError && error.code !== "data_dir") return error.message;
   if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
-  // The service gives the same advice for an unknown token.
+  // For an unknown token, the service's own message already includes the advice below.
   if (hasCode(error, "token_unknown")) return messageOf(error);
   return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
 }
@@ -327,7 +344,10 @@ function checkDistinct(self: Registrant, other: Registrant): void {
     });
 }
 
-/** @param own The registration of this machine's disk in a complete token. */
+/**
+ * Explains why this machine is not a founder of a complete token.
+ * @param own The registration with this disk's nonce, if there is one.
+ */
 function describeExclusion(own: Registrant | undefined): string {
   if (own === undefined) return "other machines have registered as the founders";
   return `the token was completed while this machine was ${valueFor(own)}, so it can found the cluster only with that name and address`;

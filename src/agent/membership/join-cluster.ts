@@ -30,11 +30,12 @@ export const AS_PROXY = "--proxy is set, so this machine forwards requests to th
 const IF_FULL =
   "to wait for a place, set --discovery-fallback wait; to add a member, give it its own name and address and run `quorate token resize` (see `quorate docs cluster/replace resize-the-cluster`)";
 
-/** A newer report has another size. */
+/** Restarts the join when a newer report has changed the token's size. */
 class Resized extends Error {}
 
 /**
- * Waits without a time limit. @param getTarget Returns the newest knowledge of one and the same cluster.
+ * Waits, without a time limit, until the cluster has added this machine or does not need it.
+ * @param getTarget Returns the latest members and size. It must always return the same cluster.
  * @throws RefusedError, or the signal's reason.
  */
 export async function joinCluster(
@@ -100,7 +101,10 @@ export async function joinCluster(
   return { type: "existing", cluster: existingCluster(entry.members, token.name, self) };
 }
 
-/** After a recovery, a target may list a member twice. The later entry is the newer one. */
+/**
+ * Returns the target's members without duplicates. After a recovery, a member may be listed twice, and the later entry
+ * is the newer one.
+ */
 export function listMembers({ members }: JoinTarget): readonly Member[] {
   const byId = new Map(members.map((each) => [each.id, { ...each, id: BigInt(`0x${each.id}`) }]));
   return [...byId.values()];
@@ -119,7 +123,10 @@ export function toNewcomer({ contact, policy }: Machine, size: number): Newcomer
   return { name, peerUrls, size, replaceAfterMs: policy.replaceAfterMs, isSpare: policy.isSpare };
 }
 
-/** A starting member fetches the list from any one peer, and exits if that peer lags. */
+/**
+ * Waits until the peers list the new member. A starting member fetches the member list from any one peer, and exits if
+ * that peer has not applied the addition yet.
+ */
 async function awaitAgreement(
   network: MemberNetwork,
   { memberId, members }: Admission,

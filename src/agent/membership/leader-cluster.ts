@@ -39,7 +39,7 @@ export class LeaderCluster implements ShrinkingCluster {
     this.#access = access;
   }
 
-  /** The connection of the last roster. */
+  /** The link through which the last roster was read. */
   get link(): MemberLink {
     return must(this.#link, () => "a lock or a change must follow a roster");
   }
@@ -59,7 +59,7 @@ export class LeaderCluster implements ShrinkingCluster {
           receivedBytes: isComplete ? undefined : await this.#readReceived(seen.leaderId),
         };
       }
-      // A lock that was taken through this connection can no longer allow a change.
+      // Mark the link as failed, so that a lock that was taken through it can no longer authorize a change.
       this.link.failure = "the leader has changed";
       if (isSecond)
         throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(seen.leaderId)}`);
@@ -131,7 +131,7 @@ export class LeaderCluster implements ShrinkingCluster {
       try {
         this.#drop(await this.#prove(member));
       } catch (error) {
-        // A learner serves no watch, so its rejection is the sign that it runs.
+        // A learner rejects watches, so this particular rejection shows that it is running.
         const isRejected =
           error instanceof Error && messageOf(error.cause) === RPC_ERRORS.learnerUnsupported.message;
         if (!member.isLearner || !isRejected) return;
@@ -143,7 +143,10 @@ export class LeaderCluster implements ShrinkingCluster {
     return healthy;
   }
 
-  /** A member that this machine cannot reach may still talk to the leader. */
+  /**
+   * Reads how many bytes the leader has received from each peer. A member that this machine cannot reach may still be
+   * talking to the leader.
+   */
   async #readReceived(leaderId: bigint): Promise<Roster["receivedBytes"]> {
     const options = { tls: this.#access.tls.options, timeoutMs: METRICS_TIMEOUT_MS };
     const request = { method: "GET", path: "/metrics" } as const;
@@ -151,7 +154,10 @@ export class LeaderCluster implements ShrinkingCluster {
     return toPeerTraffic(page && parseMemberMetrics(page.body, leaderId))?.receivedBytes;
   }
 
-  /** Sends no password. @returns a connection to a server that has the member's IDs, and a leader. */
+  /**
+   * Connects to a member, and verifies that the server has that member's IDs and a leader. It does not send the
+   * password.
+   */
   async #prove({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
     const identity = { clusterId: this.#clusterId, memberId };
     let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;

@@ -1,4 +1,4 @@
-/** The one verified connection that carries a survey, the lock and a member change. No call is repeated. */
+/** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
 
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -19,7 +19,10 @@ import type { Leadership } from "./stuck-leader.ts";
 
 const TIMEOUT_MS = 5000;
 
-/** Its methods throw the errors of RunningCluster. After a failure it only revokes its lease, which frees the lock early. */
+/**
+ * Its methods throw the errors of `RunningCluster`. After a failure, the only call that it still sends is the lease
+ * revocation that frees the lock early.
+ */
 export class MemberLink {
   readonly connection: MemberConnection;
   /** Why the link must not be used again. */
@@ -35,7 +38,7 @@ export class MemberLink {
     return this.connection.identity?.memberId;
   }
 
-  /** @param problem Begins the message of a failure, as in `explained`. */
+  /** Calls the member. @param problem The start of the error message, as for `withClusterErrors`. */
   call<Q, R>(
     problem: string | undefined,
     method: ClientMethod<Q, R>,
@@ -45,7 +48,10 @@ export class MemberLink {
     return explained(problem, this.#call(method, request, { timeoutMs }));
   }
 
-  /** etcd 3.4 has no linearizable member list, but the list is current after a linearizable read from the same member. */
+  /**
+   * Reads the join record, the members and the status. etcd 3.4 has no linearizable member list, so the record comes
+   * first: after a linearizable read, the same member's list is up to date.
+   */
   async read(): Promise<Pick<Survey, "members" | "record" | "alarm"> & { readonly leaderId: bigint }> {
     const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
     const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
@@ -53,7 +59,7 @@ export class MemberLink {
     return { members, record, alarm: alarmAdvice(errors), leaderId: leader };
   }
 
-  /** @returns the key's value, or "" if it does not exist. */
+  /** Returns the key's value, or "" if the key does not exist. */
   async get(key: string): Promise<string> {
     const { pairs } = await explained(undefined, this.#keys.range({ key }, TIMEOUT_MS));
     return pairs[0]?.value ?? "";
@@ -64,7 +70,7 @@ export class MemberLink {
     await explained(`cannot write ${key}`, txn);
   }
 
-  /** @returns undefined if another machine holds the lock. */
+  /** Takes the cluster's lock. Returns undefined if another machine holds it. */
   async tryLock(): Promise<JoinLock | undefined> {
     const locking = this.#keys.tryLock(JOIN_LOCK_KEY, LOCK_TTL_SECONDS, TIMEOUT_MS);
     const held = await explained(`cannot lock ${JOIN_LOCK_KEY}`, locking);

@@ -8,7 +8,10 @@ import type { AskAgent, MemberNetwork } from "../ports/network.ts";
 import { observeProtection } from "./checks/observe-protection.ts";
 import { EtcdCluster } from "./etcd-cluster.ts";
 
-/** Sends nothing yet. @throws UsageError or EnvironmentError for unusable credentials. */
+/**
+ * Loads the credentials, but does not connect yet.
+ * @throws UsageError or EnvironmentError for unusable credentials.
+ */
 export function openMemberNetwork(
   settings: AgentSettings,
   askAgent: AskAgent,

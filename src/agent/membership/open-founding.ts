@@ -12,7 +12,7 @@ export function openFounding(context: AgentContext, logger: JoinLogger, signal: 
   const { machine, token, askAgent } = context;
   const { contact, policy, protection, disk } = machine;
   checkMemberName(contact.name);
-  // A slow service must not delay a freeze or a stop.
+  // Make the requests abortable, so that a slow service does not delay a freeze or a stop.
   const abortable: FoundingPorts["token"] = {
     key: token.key,
     get report() {

@@ -36,7 +36,10 @@ export class OpenJoiner {
   readonly #token: TokenClient;
   readonly #probe: PeerProbe;
   readonly #mark: RegistrationMark;
-  /** etcd does not remove the mark, so it must disappear together with the member's data. */
+  /**
+   * The registration mark lives in the member's folder: etcd does not remove it, and it must disappear together with
+   * the data.
+   */
   readonly #markDir: string;
   readonly #id: bigint;
 
@@ -68,7 +71,7 @@ export class OpenJoiner {
     }
   }
 
-  /** Changes nothing. @returns the decision and its reason. */
+  /** Performs the dry run, and returns the decision and its reason. */
   async explain(): Promise<string> {
     const { type, reason } = await this.#situation();
     return `${type === "full" ? "do not join" : "bootstrap a new cluster"}: ${reason}`;
@@ -82,11 +85,11 @@ export class OpenJoiner {
     if (values.length < size) {
       const reason = `${values.length} of ${size} members have registered`;
       if ((await views()).length === 0) return { type: "register", isRegistered, reason };
-      // The token has just been completed, or it has lost registrations.
+      // A member already runs, so either the token was completed just now or it has lost registrations.
       const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;
       throw new EnvironmentError("token_behind", problem);
     }
-    // No process removes the mark once etcd runs.
+    // The mark alone does not prove that this member has never voted, because nothing removes it once etcd runs.
     if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config)) return full(cluster);
     const clusterId = foundCluster(cluster.members, cluster.token).id;
     const isAwaited = (await views())
@@ -98,7 +101,8 @@ export class OpenJoiner {
   }
 
   async #register(isRegistered: boolean): Promise<Start> {
-    // No founder runs before the token is complete, so a disk that was lost until now held no votes.
+    // It is safe to restore a missing mark: no founder runs before the token is complete, so a disk that was lost
+    // before now held no votes.
     if (isRegistered) this.#mark.put();
     const { protocol } = this.#token;
     try {

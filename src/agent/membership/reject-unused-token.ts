@@ -1,4 +1,7 @@
-/** Keeps a running cluster from taking a new open token, with which other machines would found a second cluster. */
+/**
+ * Stops the members of an existing cluster from using a new open token, with which other machines would found a second
+ * cluster.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { memberValue } from "#client/registration/initial-cluster.ts";
 import { TokenClient } from "#client/token-client.ts";
@@ -12,7 +15,8 @@ import { memberId } from "#wire/proto/member-id.ts";
 const READ_MS = 2000;
 
 /**
- * Asks only at a member's first start with a token, so that anybody with the URL cannot block its restarts.
+ * Throws if the token is incomplete and does not list this member. It only checks at the member's first start with that
+ * token. Otherwise anybody with the URL could block the member's restarts.
  * @throws RefusedError token_unused
  */
 export async function rejectUnusedToken(config: NodeConfig): Promise<void> {

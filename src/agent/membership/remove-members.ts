@@ -16,7 +16,7 @@ import { LeaderCluster } from "./leader-cluster.ts";
 
 export interface Removal {
   readonly token: Reporter["token"];
-  /** Leaves the report to the members, because the service is not to be asked. */
+  /** Set if the discovery service must not be contacted. The members then report the change themselves. */
   readonly skipsReport?: boolean;
   readonly cluster: ClusterMembers;
   readonly access: OperatorAccess;
@@ -25,7 +25,7 @@ export interface Removal {
   /** Aborts after `timeoutMs`. */
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
-  /** Prints a line that is not the command's result. */
+  /** Prints a progress note, as opposed to the command's result. */
   readonly note: (text: string) => void;
 }
 
@@ -38,7 +38,7 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
   let hasRemoved = false;
   const events: DepartureEvents = {
     waits(error) {
-      // Waiting would not change a certificate.
+      // Fail at once, because waiting does not fix a rejected certificate.
       if (error.code === "certificate_rejected")
         throw new EnvironmentError(error.code, error.problem, { advice: removal.certificateAdvice });
       if (signal.aborted || error.message === reason?.message) return;

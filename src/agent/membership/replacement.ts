@@ -30,7 +30,7 @@ import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts
 export const POLL_MS = 1000;
 /** A member change is not sent once its survey is older than this. */
 export const SURVEY_VALID_MS = 10_000;
-/** A crashed machine blocks the others for this long. */
+/** The TTL of the lock's lease. A machine that crashes while it holds the lock blocks the others for this long. */
 export const LOCK_TTL_SECONDS = 15;
 /** A machine that has removed its own learner leaves the vacancy to the others for at least this long. */
 const YIELD_MS = 5000;
@@ -43,7 +43,10 @@ export type Entry =
   | ({ readonly type: "added" } & Admission)
   | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
 
-/** Each may throw an EnvironmentError to make the machine wait, or any other error to end the join. */
+/**
+ * Hooks for the checks during a join. Each may throw an EnvironmentError to make the machine wait, or any other error
+ * to end the join.
+ */
 export interface EntryChecks {
   /** Runs outside the lock. */
   beforeStep(seen: Observation, step: JoinDecision["type"]): Promise<void>;
@@ -60,12 +63,15 @@ export class Replacement {
   #isAddRefused = false;
   #yieldMs = 0;
   #vacantSinceMs: number | undefined;
-  /** The learner whose keys have been compared. A hash can outlast the survey, so it is not repeated. */
+  /**
+   * The learner whose keys have matched a voter's. Hashing can take longer than a survey is valid, so it is not
+   * repeated.
+   */
   #comparedId: bigint | undefined;
   /** The learner whose keys differed when they were last compared. */
   #differingId: bigint | undefined;
 
-  /** @param probe Without it, no learner is promoted or counts as stalled. */
+  /** @param probe If it is omitted, no learner is promoted or counts as stalled. */
   constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger, probe?: ProbeLearner) {
     this.#probe = probe;
     this.#cluster = cluster;
@@ -105,8 +111,10 @@ export class Replacement {
   }
 
   /**
-   * A survey takes seconds while a machine is off. If a member's silence would be long enough before another survey has
-   * ended, this sleeps until then, and the survey under the lock decides. @returns whether the time is up.
+   * Sleeps until a silent member may be replaced, if that moment would come before another survey could finish. A
+   * survey takes seconds while a machine is off, so one more would only delay the replacement. The survey under the
+   * lock makes the final decision.
+   * @returns whether the time is up.
    */
   async #waitOut({ startMs, endMs }: Observation, leftMs: number | undefined): Promise<boolean> {
     if (leftMs === undefined) return false;
@@ -117,7 +125,7 @@ export class Replacement {
     return true;
   }
 
-  /** Runs beside the started member until no step of its join is left. */
+  /** Completes this machine's join after its member has started, and retries until no step is left. */
   async finish(self: Registrant): Promise<void> {
     const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
     const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
@@ -153,20 +161,23 @@ export class Replacement {
     });
   }
 
-  /** Calls to a blocked port take seconds, so this never runs under the lock. */
+  /**
+   * Surveys the cluster and probes the joining learner. Never call it under the lock, because a call to a blocked port
+   * takes seconds.
+   */
   async #observeWithLearner(): Promise<Observation> {
     const seen = await this.observe();
     const member = findJoiningLearner(seen);
     const previous = this.#learner;
     this.#learner = undefined;
-    // An alarm blocks the promotion, which is not the learner's fault.
+    // Do not watch the learner during an alarm. The alarm blocks its promotion, which must not count as a stall.
     if (member === undefined || this.#probe === undefined || seen.alarm !== undefined)
       return { ...seen, learner: undefined };
     const isSilent = seen.liveness.get(member.id)?.type === "silent";
     const { calls, position } = isSilent
       ? { calls: [], position: undefined }
       : await this.#probe(member, seen);
-    // More entries do not help a learner with the wrong keys.
+    // If the learner's keys differ from the voters', applying more entries does not count as progress.
     const evidence = { calls, position: member.id === this.#differingId ? {} : position };
     this.#learner = watchLearner(previous, member.id, evidence, this.#clock.now());
     return { ...seen, learner: this.#learner };
@@ -174,7 +185,7 @@ export class Replacement {
 
   async observe(): Promise<Observation> {
     const previous = this.#seen;
-    // A failed survey restarts the observation, because silence counts only while there is a quorum.
+    // Clear this first, so that a failed survey restarts the observation. Silence counts only while there is a quorum.
     this.#seen = undefined;
     const startMs = this.#clock.now();
     const survey = await this.#cluster.survey();
@@ -192,7 +203,7 @@ export class Replacement {
 
   #decide(self: Newcomer, seen: Observation): JoinDecision {
     const decision = decideJoin(self, seen, this.#isAddRefused);
-    // The time counts from each new vacancy, or two broken machines could take turns.
+    // The back-off starts again with each new vacancy. Otherwise two broken machines could take turns filling it.
     this.#vacantSinceMs = decision.type === "add" ? (this.#vacantSinceMs ?? seen.startMs) : undefined;
     const yieldMs = Math.max(this.#yieldMs, self.stepBackMs ?? 0);
     if (this.#vacantSinceMs === undefined || seen.startMs - this.#vacantSinceMs >= yieldMs) return decision;
@@ -202,7 +213,10 @@ export class Replacement {
     };
   }
 
-  /** Keeps the lock from a removal to the addition, so that no other machine takes the vacancy. */
+  /**
+   * Performs member changes under the lock. The lock is held from a removal until the addition, so that no other
+   * machine takes the vacancy.
+   */
   async #change(self: Newcomer, lock: JoinLock): Promise<Entry | undefined> {
     for (;;) {
       const seen = await this.observe();
@@ -212,11 +226,13 @@ export class Replacement {
       const { type, member } = decision;
       if (type === "promote") await this.#promote(member, seen, lock);
       else {
-        // If a learner's removal fails and the learner returns, it still needs its record.
+        // For a learner, keep the existing record: if the removal fails and the learner comes back, it still needs that
+        // record.
         await lock.write(member.isLearner ? seen.record : recordOf("remove", self, seen));
         await this.#cluster.remove(member.id, this.#validMs(seen));
         this.#isAddRefused = false;
-        // A machine that fails at every start would otherwise keep the place with ever new learners.
+        // Back off after removing our own learner. Otherwise a machine that fails at every start would block the
+        // vacancy with one new learner after another.
         if (member.isLearner && sharesUrl(member, self)) this.#yieldMs = YIELD_MS;
         this.#logRemoval(decision);
       }
@@ -235,7 +251,7 @@ export class Replacement {
     return { type: "added", ...admission };
   }
 
-  /** Also closes the record of a member that already votes. */
+  /** Promotes a learner, and closes the join record. For a member that already votes, it only closes the record. */
   async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
@@ -253,7 +269,8 @@ export class Replacement {
       await this.#cluster.promote(member.id, this.#validMs(seen));
       this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });
     }
-    // The size is kept while a voter is missing, because its removal may be on its way.
+    // Keep the record's voter count while a voter does not respond, because that voter's removal may still be in
+    // flight.
     const voters =
       votersOf(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
     await lock.write(
@@ -274,7 +291,11 @@ export class Replacement {
   }
 }
 
-/** etcd cannot make a member change depend on a key, so this check of the survey's age comes last before each change. */
+/**
+ * Returns how many milliseconds the survey stays valid, as the timeout for a member change. etcd cannot make such a
+ * change conditional on a key, so call this immediately before each one.
+ * @throws EnvironmentError stale_survey if the survey is too old.
+ */
 export function validMs(startMs: number, clock: JoinClock): number {
   const leftMs = startMs + SURVEY_VALID_MS - clock.now();
   if (leftMs > 0) return leftMs;
@@ -324,7 +345,10 @@ function recordOf(
   return { step, name, peerUrls, voters: voters > size ? voters : 0 };
 }
 
-/** Finds this machine's member, if the record says that it is still joining. @throws EnvironmentError until it may vote. */
+/**
+ * Returns this machine's member if the join record says that it is still joining.
+ * @throws EnvironmentError if it is a learner that cannot be promoted yet.
+ */
 function unfinished(self: Registrant, seen: Observation): Member | undefined {
   const { record, members } = seen;
   if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;

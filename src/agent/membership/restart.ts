@@ -17,14 +17,20 @@ import { LOCK_TTL_SECONDS, POLL_MS } from "./replacement.ts";
 
 /** An election can make a survey fail. After failures for this long, the cluster counts as having no quorum. */
 const PATIENCE_MS = 3000;
-/** A member starts without the lock after this long, which outlasts the claim of another one. */
+/**
+ * If the member cannot get the lock within this time, it starts without it. That is long enough for another machine's
+ * lock to expire.
+ */
 const CLAIM_MS = 2 * LOCK_TTL_SECONDS * 1000;
 
 export interface RestartPorts {
   readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
-  /** The members as the first peer of a cluster lists them. It needs no quorum and no login, and so proves nothing. */
+  /**
+   * Returns the member list of the first peer of that cluster that responds. This needs no quorum and no login, so it
+   * is only a hint.
+   */
   readonly listMembers: (clusterId: bigint) => Promise<readonly Member[] | undefined>;
-  /** Whether this very member runs at its listed address. */
+  /** Whether a member with this ID is running at its listed address. */
   readonly isServing: (member: Member) => Promise<boolean>;
   readonly clock: JoinClock;
 }
@@ -38,7 +44,11 @@ export class Restart {
     this.#ports = ports;
   }
 
-  /** @param isDry Takes no lock. @throws the errors of RunningCluster, if it denies access or fails after a survey. */
+  /**
+   * Collects the evidence, and returns the decision.
+   * @param isDry Set for a dry run, which does not take the lock.
+   * @throws the errors of `RunningCluster`, if the cluster denies access or fails after a survey.
+   */
   async decide(isDry = false): Promise<RestartDecision> {
     const self = this.#self;
     const { listMembers, isServing } = this.#ports;
@@ -46,13 +56,14 @@ export class Restart {
     if (data.type === "damaged") return decideRestart(self, await this.#observe());
     const members = await listMembers(data.clusterId);
     if (data.clusterId !== self.clusterId) {
-      // A running cluster may need this member, whatever the join URL says.
+      // The data is from another cluster than the token's. Start anyway if that cluster runs, because it may need this
+      // member, or if the token's cluster does not respond.
       if (members !== undefined || (await listMembers(self.clusterId)) === undefined) return START;
       return decideRestart(self, await this.#observe());
     }
     const own = members?.find(({ id }) => id === data.nodeId);
     if (members === undefined) return START;
-    // A dry check may be about a learner that runs, and is still receiving its log.
+    // In a dry run, a missing log is no problem: the learner may be running and still receiving it.
     if (own !== undefined && !hasMoved(own, self))
       return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#observe(), data.nodeId) : START;
     if (own !== undefined && (await isServing(own))) return rejectCopy(own);
@@ -68,7 +79,10 @@ export class Restart {
     return decideRestart({ ...this.#self, hasLeft }, seen);
   }
 
-  /** The lock is left to expire, so that a second copy of the disk hears this one before it decides. */
+  /**
+   * Decides whether the member may start at a new address. If it may, the lock is left to expire, so that a second copy
+   * of the disk has to wait and sees this member running before it decides.
+   */
   async #takeOver(lock: JoinLock | undefined): Promise<RestartDecision> {
     const before = await this.#observe();
     await this.#ports.clock.sleep(POLL_MS);
@@ -93,8 +107,9 @@ export class Restart {
       const startMs = clock.now();
       const survey = await cluster.survey().catch(expected);
       if (survey !== false) {
-        // Another member may have been given the old address, so an answer from there is no sign of a copy. Metrics are,
-        // because they name their member. They may be the only sign if the original leads and nobody else serves counters.
+        // A response from this member's old address does not prove that a copy is running, because another member may
+        // have that address now. Metrics do prove it, because they include the member ID. They may be the only evidence
+        // if the original is the leader and no other member serves its counters.
         const answering = new Set(
           [...survey.answering].filter(
             (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
@@ -107,7 +122,7 @@ export class Restart {
   }
 }
 
-/** A cluster that is unavailable gives no evidence. */
+/** Turns an unavailable cluster into `false`, because it gives no evidence either way. Rethrows all other errors. */
 function expected(error: unknown): false {
   if (error instanceof EnvironmentError) return false;
   throw error;

@@ -10,28 +10,31 @@ const PATIENCE_MS = 8000;
 
 /** The cluster at the time of a change. */
 export interface Leadership {
-  /** The member that gets the change. */
+  /** The member that receives the change request. */
   readonly leaderId: bigint | undefined;
   readonly voters: readonly bigint[];
   readonly answering: ReadonlySet<bigint>;
   /** A voter that must not become the leader. */
   readonly leavingId: bigint | undefined;
-  /** Its failure is ignored, and the next rejection repeats the move. */
+  /** Moves the leadership. A failure is ignored, because the next rejection tries again. */
   moveTo(id: bigint): Promise<unknown>;
 }
 
 export class StuckLeader {
   readonly #now: () => number;
-  /** The leaders that have kept rejecting. Once it holds all voters, the cause is another one, such as a partition. */
+  /**
+   * The leaders that have kept rejecting the change. Once all voters are in here, the cause must be something else,
+   * such as a partition.
+   */
   readonly #stuck = new Set<bigint | undefined>();
-  /** The first of the current rejections. Another leader or a new voter starts the wait again. */
+  /** When the current series of rejections began. A new leader or a change of voters restarts the wait. */
   #rejected: { readonly situation: string; readonly sinceMs: number } | undefined;
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
-  /** @returns or throws as `change`. */
+  /** Passes on the result or the error of `change`, and moves the leadership if the leader seems stuck. */
   async watch<T>(change: Promise<T>, leadership: Leadership): Promise<T> {
     const { leaderId, voters, answering, leavingId } = leadership;
     const situation = `${leaderId} ${voters.map(String).toSorted().join()}`;

@@ -1,4 +1,7 @@
-/** Tells the cluster the new address of a running member. The member reaches its peers meanwhile, and they answer. */
+/**
+ * Tells the cluster the new address of a running member. Until then, the member can still dial its peers and get their
+ * responses.
+ */
 
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
@@ -19,14 +22,18 @@ import { POLL_MS } from "./replacement.ts";
 import { type Search, verifyMember } from "./verify-member.ts";
 
 const TIMEOUT_MS = 5000;
-/** The pause of a member whose own list shows no change. That list may still be replayed, so the cluster confirms it. */
+/**
+ * The pause between attempts if the member's own list shows no move. We still confirm that with the cluster, because
+ * the member may still be replaying its log.
+ */
 const QUIET_MS = 30_000;
 const ALL_MOVED_ADVICE =
   "the update needs a quorum, so if all members have moved, restore one address or run `quorate recover`";
 
 /**
- * Runs once for each start, so two copies of a member cannot take turns. It changes no quorum, and takes no lock.
- * @param own The member as its own list has it.
+ * Updates the member's peer URLs if they have changed. It runs only once per start, so that two copies of a member
+ * cannot keep overwriting each other's URLs. It takes no lock, because it does not change the quorum.
+ * @param own This member's entry in its own member list.
  * @throws RefusedError if the operator must act.
  */
 export async function updatePeerUrls(
@@ -74,7 +81,10 @@ export async function updatePeerUrls(
   }
 }
 
-/** A URL that does not work, or whose certificate does not name it, would cut the member off. */
+/**
+ * Checks that a new URL reaches this cluster. A URL that does not work, or that the certificate does not cover, would
+ * cut the member off.
+ */
 async function checkNewUrls({ probe, clusterId }: Search, urls: readonly string[]): Promise<void> {
   const answers = await Promise.all(urls.map((url) => probe.members(url)));
   if (answers.some((answer) => "clusterId" in answer && answer.clusterId === clusterId)) return;
@@ -88,7 +98,10 @@ async function checkNewUrls({ probe, clusterId }: Search, urls: readonly string[
   );
 }
 
-/** This member comes first, because only it can verify a leader that has moved. It cannot serve while it needs a snapshot. */
+/**
+ * Connects to this machine's own member, which is the only one that can verify a leader that has moved. Falls back to
+ * another member, because this one cannot serve requests while it needs a snapshot.
+ */
 async function connect(
   search: Search,
   clientUrls: readonly string[],

@@ -1,4 +1,7 @@
-/** Finds the one member that gets a joining machine's password and changes (docs/internals/replacement.md, "Trust"). */
+/**
+ * Finds and verifies the member to which a joining machine sends its password and its member changes
+ * (docs/internals/replacement.md, "Trust").
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -10,7 +13,7 @@ import type { PeerProbe } from "../member/peer-probe.ts";
 import { labelOf, votersOf } from "../rules/decide-join.ts";
 import { explainFailure, type Failure } from "../rules/explain-failure.ts";
 
-/** Further URLs in a list are not contacted. */
+/** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;
 /** Together, these polls cover several heartbeats. */
 const HEARING = { polls: 10, pauseMs: 200 };
@@ -19,7 +22,7 @@ export interface Search {
   readonly clusterId: bigint;
   /** From signed reports, or from a member that was verified earlier. */
   readonly peerUrls: readonly string[];
-  /** The leader that such a member named. It counts if no metrics name one. */
+  /** The leader according to a member that was verified earlier. It is used if no member's metrics name a leader. */
   readonly leaderId: bigint | undefined;
   /** A member that was verified but could not serve a survey. It is tried last. */
   readonly failedId: bigint | undefined;
@@ -27,14 +30,18 @@ export interface Search {
   readonly probe: PeerProbe;
 }
 
-/** By peer URL: the members that it lists, or why it does not count. */
+/** For each peer URL, the members that it lists or the reason why it does not count. */
 type Views = Map<string, readonly Member[] | Failure>;
 
-/** Prefers the leader. Sends no password. @throws the EnvironmentError of `explainFailure`. */
+/**
+ * Connects to a verified member, preferably the leader. It does not send the password.
+ * @throws the EnvironmentError of `explainAccessFailure`.
+ */
 export async function verifyMember(search: Search): Promise<MemberConnection> {
   const { clusterId, access } = search;
   const views: Views = new Map();
-  // Only known addresses vote first, or an impostor could outvote them with members of its own.
+  // In the first round, only the known addresses vote. Otherwise an impostor could outvote them by listing members of
+  // its own.
   const members = await agreedMembers(search, search.peerUrls, views);
   const current = await agreedMembers(search, peerUrlsOf(members), views);
   const agreeing = current.filter(({ peerUrls }) => peerUrls.some((url) => isSame(views.get(url), current)));
@@ -55,7 +62,8 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
       }
     }
   }
-  // After a restart without a quorum, etcd does not even say that it has no leader.
+  // Count the voters that respond, because an etcd that was restarted without a quorum does not even report that it has
+  // no leader.
   const answering = votersOf({ members: agreeing }).length;
   const voters = votersOf({ members: current }).length;
   if (answering <= voters / 2) {
@@ -67,12 +75,12 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
   throw explainFailure(failures);
 }
 
-/** Sorted, so that the same failures give the same log line. */
+/** Lists the failures in sorted order, so that the same failures always give the same log line. */
 function listFailures(views: Views): readonly Failure[] {
   return [...views.values()].filter((view) => "cause" in view).toSorted((a, b) => (a.text < b.text ? -1 : 1));
 }
 
-/** @returns the list that more than half of the answering members have. */
+/** Asks the peers for their member lists, and returns the list that more than half of those that respond agree on. */
 async function agreedMembers(
   { clusterId, probe }: Search,
   peerUrls: readonly string[],
@@ -113,8 +121,8 @@ async function agreedMembers(
 }
 
 /**
- * An impostor can copy the list and claim to lead. So if other members count their traffic, one of them must hear from
- * a candidate. @returns the voters to try, in order.
+ * Returns the voters to try, in order. An impostor can copy the member list and claim to lead. So if other members
+ * expose their traffic counters, at least one of them must be receiving messages from a candidate.
  */
 async function candidatesAmong(members: readonly Member[], search: Search): Promise<readonly Member[]> {
   const first = await search.probe.traffic(members);

@@ -20,7 +20,10 @@ export interface AgentAccess {
   readonly openTls: () => Promise<CallerTls>;
 }
 
-/** @throws UsageError; RefusedError or EnvironmentError if a file or the directory that a flag names is unusable. */
+/**
+ * Finds the local agent, and prepares a client for calling agents.
+ * @throws UsageError, or RefusedError or EnvironmentError if a file or the directory that a flag names is unusable.
+ */
 export async function openAgentAccess(
   key: TokenKey,
   values: PeerTlsValues & {
@@ -34,7 +37,8 @@ export async function openAgentAccess(
   const files = choosePeerFiles(values, local?.record);
   let tls: Promise<CallerTls> | undefined;
   const openTls = (): Promise<CallerTls> => (tls ??= openOperatorTls(files, key, silentLogger));
-  // The member's own files may be the very problem, and the local socket works without them.
+  // With a local agent, load the files now only if flags name them. The member's own files may be what is broken, and
+  // the local socket works without them.
   const areFilesNeeded = local === undefined || values.peerCert !== "" || values.peerCacert !== "";
   if (files !== undefined && areFilesNeeded) await openTls();
   return {
@@ -45,14 +49,15 @@ export async function openAgentAccess(
   };
 }
 
-/** @returns undefined for the certificates that are derived from the secret. */
+/** Returns the peer certificate files to use, or undefined if the certificates are derived from the secret. */
 function choosePeerFiles(
   { peerCacert, peerCert, peerKey }: PeerTlsValues,
   record: PortRecord | undefined,
 ): PeerFiles | undefined {
   if ((peerCert === "") !== (peerKey === ""))
     throw new UsageError("--peer-cert and --peer-key must be set together");
-  // A member with plain peer URLs ignores the variables, which only its agent can tell.
+  // If the local agent records no peer files, ignore the ETCD_PEER_ variables. A member with plain peer URLs ignores
+  // them too, and only its agent knows that.
   const isDerived = record !== undefined && record.peerFiles === undefined;
   const variables = isDerived ? {} : process.env;
   const read = (name: string): string | undefined => variables[`ETCD_PEER_${name}_FILE`] || undefined;

@@ -9,8 +9,10 @@ import type { CollectedBackups } from "./collect-backups.ts";
 const SLOW_MS = 30_000;
 
 /**
- * Asks one member after the other. A member that finds an earlier one's backup shares that destination, and takes none.
- * @returns the new backups, and a warning for each member that has failed. @throws EnvironmentError if all have.
+ * Asks each member in turn to take a backup. A member that finds an earlier member's backup in its destination shares
+ * that destination, and does not take another one.
+ * @returns the new backups, and a warning for each member that has failed.
+ * @throws EnvironmentError if all members have failed.
  */
 export async function backUpNow(
   network: AgentNetwork,

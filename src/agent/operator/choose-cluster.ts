@@ -4,8 +4,8 @@ import { isReplaced } from "../rules/lineage.ts";
 import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
 
 /**
- * @returns a machine whose member lists that cluster, preferably one with a leader. It is undefined if no member has
- * published a client URL yet, or if the answers leave a choice between two clusters.
+ * Returns a machine whose member belongs to the join URL's cluster, preferably one with a leader. Returns undefined if
+ * no member has published a client URL yet, or if two clusters qualify.
  */
 export function chooseCluster(
   machines: readonly MachineStatus[],

@@ -4,16 +4,17 @@ import type { ListedBackup } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 
 export interface CollectedBackups {
-  /** The newest comes first. `machines` names those that can read it. */
+  /** Sorted newest first. `machines` names the machines that can read the backup. */
   readonly backups: readonly (ListedBackup & { readonly machines: readonly string[] })[];
   /** Why the list may be incomplete. */
   readonly warnings: readonly string[];
 }
 
 /**
+ * Merges the backups that the machines have listed.
  * @param survey The result of an inspection.
- * @param missed The addresses whose silence is worth a warning even though other machines have answered.
- * @throws RefusedError or EnvironmentError if it shows no backup.
+ * @param missed The addresses that deserve a warning if they are silent, even if other machines have responded.
+ * @throws RefusedError or EnvironmentError if no machine lists a backup.
  */
 export function collectBackups(
   { machines, failures }: Pick<MachineSurvey, "machines" | "failures">,

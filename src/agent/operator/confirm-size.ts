@@ -1,11 +1,11 @@
-/** Finds the size that `quorate leave` keeps. */
+/** Finds the cluster size that `quorate leave` must maintain. */
 import type { AgentNetwork } from "../ports/network.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 
 /**
- * The service may show an old report with a smaller size, so the members' agents are asked too. Never rejects.
- * @returns the largest size that anybody names.
+ * Returns the largest size that the report or any member's agent knows. The agents are asked because the service may
+ * show an old report with a smaller size. Never rejects.
  */
 export async function confirmSize(
   network: AgentNetwork,

@@ -18,9 +18,11 @@ export interface LocalAgent {
 const PACKAGED_DATA_DIR = "/var/lib/quorate-member";
 
 /**
- * @param dataDir The value of `--data-dir`, where an agent must run. If it is empty, the usual directory is tried.
- * @param mayBeStopped Accepts a `dataDir` in which an agent has run.
- * @throws EnvironmentError agent_unreachable or RefusedError other_cluster, but only for `dataDir`.
+ * Finds the local agent that belongs to this join URL.
+ * @param dataDir The value of `--data-dir`, in which an agent must be running. If it is empty, `ETCD_DATA_DIR` or the
+ * packaged unit's directory is tried.
+ * @param mayBeStopped Also accepts a `dataDir` whose agent has stopped.
+ * @throws EnvironmentError agent_unreachable or RefusedError other_cluster, but only if `dataDir` is set.
  */
 export function findLocalAgent(key: TokenKey, dataDir = "", mayBeStopped = false): LocalAgent | undefined {
   const directory = dataDir || process.env["ETCD_DATA_DIR"] || findPackagedDirectory(key);
@@ -40,8 +42,9 @@ export function findLocalAgent(key: TokenKey, dataDir = "", mayBeStopped = false
 }
 
 /**
- * The member's user owns that directory, and could claim there to belong to any cluster. So only the unit's settings,
- * which belong to root, decide whether a command believes it.
+ * Returns the packaged unit's data directory if the unit's join URL matches the key. The member's user owns that
+ * directory, and could write files there that claim any cluster. So we only trust the unit's settings, which belong to
+ * root.
  */
 function findPackagedDirectory(key: TokenKey): string | undefined {
   try {

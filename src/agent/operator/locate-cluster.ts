@@ -21,23 +21,24 @@ export interface ClusterLocation extends ClusterMembers {
 }
 
 export interface ClusterSearch {
-  /** Undefined if the service is not to be asked. */
+  /** Undefined if the discovery service must not be contacted. */
   readonly token: Pick<SignedToken, "read"> | undefined;
   readonly agents: Pick<AgentAccess, "network" | "addresses" | "local">;
-  /** More machines to ask if the service names none that helps. */
+  /** Additional machines to ask if the token has no usable report. */
   readonly contacts?: readonly Contact[] | undefined;
   readonly signal: AbortSignal;
   /** How long to wait for founders that have not formed their cluster yet. */
   readonly waitMs: number;
   readonly note: (text: string) => void;
-  /** If the report fails this check, the agents are asked whether they know better. */
+  /** If the report fails this check, the agents are asked for a newer member list. */
   readonly isCurrent?: (reported: ClusterLocation) => Promise<boolean>;
-  /** How the command works without the service. */
+  /** The advice on how to run the command without the discovery service. */
   readonly bypass?: string;
 }
 
 /**
- * The result may be out of date, so the caller must check the cluster ID of whatever answers at its URLs.
+ * Finds the cluster's members. The result may be out of date, so the caller must check the cluster ID of whatever
+ * responds at their URLs.
  * @throws RefusedError incomplete; EnvironmentError unavailable, agent_unreachable; the signal's reason.
  */
 export async function locateCluster(search: ClusterSearch): Promise<ClusterLocation> {
@@ -78,7 +79,9 @@ function describeMachine(machine: MachineStatus | undefined): ClusterLocation | 
   );
 }
 
-/** A member without a leader may have missed changes, so its answer does not count here. */
+/**
+ * Returns the local agent's status, but only if its member has a leader. Otherwise the member may have missed changes.
+ */
 async function askLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
   const path = agents.local?.socketPath;
   if (path === undefined) return [];

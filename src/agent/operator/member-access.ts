@@ -15,7 +15,11 @@ export interface MemberAccess extends OperatorAccess {
   readonly isDerived: boolean;
 }
 
-/** Takes the flags' files, or else the local agent's, or else derives a certificate. @throws the errors of `operatorAccess`. */
+/**
+ * Uses the certificate files from the flags, or else the local agent's files, or else derives a certificate from the
+ * secret.
+ * @throws the same errors as `operatorAccess`.
+ */
 export async function openMemberAccess(
   key: TokenKey,
   credentials: Credentials,

@@ -10,7 +10,10 @@ import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { DerivedAuthority } from "../member/derived-authority.ts";
 
-/** Marks the certificates that may be replaced. It also keeps the subject from being empty, which RFC 5280 forbids here. */
+/**
+ * Identifies the certificates that this command has written and may replace. It also keeps the subject from being
+ * empty, which RFC 5280 forbids here.
+ */
 const ORGANIZATION = "quorate application";
 const CLIENT_CA = /^CN=quorate client CA /;
 /** A member whose clock is behind by up to this much accepts a new certificate. */
@@ -18,7 +21,10 @@ const BACKDATING_MS = 86_400_000;
 
 export interface CredentialsRequest {
   readonly dir: string;
-  /** The common name, which etcd takes for the user. Empty for none, and undefined to keep the present name. */
+  /**
+   * The common name, which etcd uses as the user name. An empty string means none, and undefined keeps the current
+   * name.
+   */
   readonly name: string | undefined;
   readonly validityMs: number;
 }
@@ -29,7 +35,10 @@ export interface WrittenCredentials extends TlsFiles {
   readonly notAfter: Date;
 }
 
-/** @throws RefusedError target_not_empty or other_cluster before any change; EnvironmentError disk_error. */
+/**
+ * Writes ca.pem, cert.pem and key.pem.
+ * @throws RefusedError target_not_empty or other_cluster before it changes anything; EnvironmentError disk_error.
+ */
 export async function writeCredentials(
   key: TokenKey,
   request: CredentialsRequest,
@@ -59,7 +68,7 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
   const present = readPresent(key, files);
   const presentName = String(present?.toLegacyObject().subject.CN ?? "");
   const name = request.name ?? presentName;
-  // An application that trusted the previous CA as well could be fooled by whoever has the previous secret.
+  // Leave out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret.
   const authority = new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
   // A renewal keeps the key, so that an application never reads a certificate and a key that do not match.
   const isRenewal = present !== undefined && name === presentName && !authority.isFromOtherToken(present);
@@ -76,7 +85,7 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
     { notBefore: new Date(Date.now() - BACKDATING_MS), notAfter },
   );
   makeDirectory(dir, 0o755);
-  // The key comes last, because only the certificate beside it shows that it is ours.
+  // Write the key last. A later run recognizes the key as ours only by the certificate next to it.
   await replaceFile(files.caFile, identity.ca, 0o644);
   await replaceFile(files.certFile, identity.cert, 0o644);
   if (keptKey === undefined) await replaceFile(files.keyFile, identity.key, 0o600);
@@ -84,7 +93,9 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
   return { ...files, name, notAfter };
 }
 
-/** Checks that every existing file is from an earlier run for this cluster. @returns that run's certificate. */
+/**
+ * Checks that every existing file was written by an earlier run for this cluster, and returns that run's certificate.
+ */
 function readPresent(key: TokenKey, { caFile, certFile, keyFile }: TlsFiles): X509Certificate | undefined {
   const ca = readCertificate(caFile);
   const certificate = readCertificate(certFile);
@@ -116,7 +127,10 @@ function readCertificate(path: string): X509Certificate | undefined {
   }
 }
 
-/** @returns undefined after a run that was interrupted, or if the operator has deleted the key to get a new one. */
+/**
+ * Returns the existing key if it matches the certificate. Returns undefined after an interrupted run, or if the
+ * operator has deleted the key to get a new one.
+ */
 function readMatchingKey(path: string, certificate: X509Certificate): KeyObject | undefined {
   if (!isPresent(path)) return undefined;
   const text = readFileSync(path);
@@ -128,7 +142,10 @@ function readMatchingKey(path: string, certificate: X509Certificate): KeyObject 
   }
 }
 
-/** @throws RefusedError for a link, which may lead to anybody's file. */
+/**
+ * Whether the file exists.
+ * @throws RefusedError for anything but a regular file, because a link may point to anybody's file.
+ */
 function isPresent(path: string): boolean {
   const stats = lstatSync(path, { throwIfNoEntry: false });
   if (stats?.isFile() === false) rejectForeign(path);
@@ -141,7 +158,10 @@ function rejectForeign(path: string): never {
   });
 }
 
-/** Atomic. An existing file keeps its owner and mode, so that a renewal by root does not lock the application out. */
+/**
+ * Replaces a file atomically. An existing file keeps its owner and mode, so that a renewal by root does not lock the
+ * application out.
+ */
 async function replaceFile(path: string, text: string, mode: number): Promise<void> {
   const before = lstatSync(path, { throwIfNoEntry: false });
   const temporary = `${path}.${randomUUID()}`;

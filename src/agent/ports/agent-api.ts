@@ -15,27 +15,36 @@ export interface AgentApi {
   /** Also reads all data on the disk and lists the backups, which can take minutes. */
   inspect(query: InspectionQuery): Promise<MachineStatus>;
   greet(greeting: Greeting): Promise<Greeting>;
-  /** Calls the peer port and the agent's port of a machine that wants to join, and changes nothing. */
+  /** Calls the peer port and the agent's port of a machine that wants to join, to check that they are reachable. */
   callBack(caller: CallBackRequest): Promise<CallBackResult>;
   /** Records the attempt durably, and resolves once the member has stopped. */
   freeze(attempt: Attempt): Promise<void>;
   /** Records the attempt durably, and drives it in the background. */
   recover(order: RecoveryOrder): Promise<void>;
-  /** Resolves once a backup with every earlier write has been read back and listed. A repeat only takes another one. */
+  /**
+   * Takes a backup that includes every earlier write, and resolves once it has been read back and listed. Repeating the
+   * call just takes another backup.
+   */
   backUp(request: BackupRequest): Promise<ListedBackup>;
 }
 
 export interface BackupRequest {
-  /** The backups that other machines have taken for the same command. If one is in this destination, it is the result. */
+  /**
+   * The backups that other machines have already taken for the same command. If one of them is in this machine's
+   * destination, it is returned instead of a new one.
+   */
   readonly taken: readonly string[];
 }
 
 export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {
-  /** Set for a learner that runs. A member of this cluster must then answer, and the agent's port is not called. */
+  /**
+   * Set if the caller is a running learner. A member of this cluster must then respond at the peer port, and the
+   * agent's port is not called.
+   */
   readonly clusterId?: string | undefined;
 }
 
-/** A failure names the addresses and the reasons, for a person. It is absent if the port was reached. */
+/** Each failure is a readable list of addresses and reasons. It is absent if the port was reached. */
 export interface CallBackResult {
   readonly peerFailure?: string | undefined;
   readonly agentFailure?: string | undefined;
@@ -43,7 +52,7 @@ export interface CallBackResult {
 
 export interface InspectionQuery {
   readonly origin?: BackupOrigin | undefined;
-  /** Repeats the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
+  /** Reuses the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
   readonly reusesListing: boolean;
 }
 

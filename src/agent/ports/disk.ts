@@ -7,37 +7,56 @@ import type { NonceMark } from "./nonce-mark.ts";
 
 /** Methods throw EnvironmentError or RefusedError. The asynchronous ones run in a child process, which the signal kills. */
 export interface Disk {
-  /** Returns the empty state if none is stored. */
+  /** Returns the agent's stored state, or the empty state if there is none. */
   readState(): AgentState;
-  /** Durable and atomic: one rename. */
+  /** Writes the agent's state durably and atomically, with one rename. */
   writeState(state: AgentState): void;
-  /** Never throws, and returns 0 if the space is unknown. */
+  /** Returns the free space of the data directory's file system, or 0 if it is unknown. Never throws. */
   freeBytes(): number;
-  /** Never throws, and returns undefined unless `--wal-dir` is on another file system than the data directory. */
+  /**
+   * Returns the free space for `--wal-dir`, or undefined unless it is on another file system than the data directory.
+   * Never throws.
+   */
   freeWalBytes(): number | undefined;
 
-  /** Checks the whole log of a stopped member, but only the head of its database. @returns undefined without data. */
+  /**
+   * Reads a stopped member's data. It checks the whole log, but only the head of the database. Returns undefined if
+   * there is no data.
+   */
   readData(): StoredData | undefined;
-  /** Reads only the IDs, also while the member runs. Never throws. @returns undefined until there is a readable log. */
+  /**
+   * Reads only the IDs, which also works while the member runs. Returns undefined until there is a readable log. Never
+   * throws.
+   */
   readIdentity(): (StoredData & { readonly clusterId: string; readonly memberId: string }) | undefined;
-  /** Reads everything, and fills in `contents`. The member may run, as long as it has no leader. */
+  /** Reads all of the data, and fills in `contents`. The member may be running, as long as it has no leader. */
   inspectData(signal: AbortSignal): Promise<StoredData | undefined>;
-  /** The same for every `aside-…` folder. Each is read only once, so later calls are cheap. Unreadable data counts as damaged. */
+  /**
+   * Inspects every `aside-…` folder in the same way. Each folder is read only once, so later calls are cheap.
+   * Unreadable data counts as damaged.
+   */
   inspectAside(signal: AbortSignal): Promise<readonly StoredData[]>;
   /** Makes sure that a machine can store data before it changes the cluster, and forgets that it was a proxy. */
   prepareToJoin(): void;
-  /** Leaves the machine without data, and logs where the data is now. */
+  /** Moves the member's data to an `aside-…` folder, and logs where it is now. */
   moveAside(reason: string): void;
   readonly mark: NonceMark;
 
-  /** Gives up after some seconds. @returns the newest first, or undefined without a location. */
+  /**
+   * Lists the backups, newest first, and times out after a few seconds. Returns undefined if there is no backup
+   * location.
+   */
   listBackups(
     origin: BackupOrigin | undefined,
     signal: AbortSignal,
   ): Promise<readonly ListedBackup[] | undefined>;
   /** Downloads and checks a backup for `build`. The member may run. @throws RefusedError backup_damaged */
   fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void>;
-  /** Stores the stopped member's data in `--backup-to`, with every entry of its log. It removes no older backup. @returns the name. */
+  /**
+   * Backs up the stopped member's data to `--backup-to`, including every entry of its log. It does not delete older
+   * backups.
+   * @returns the backup's name.
+   */
   backUpStopped(
     committed: Pick<ListedBackup, "generation" | "revision">,
     signal: AbortSignal,
@@ -47,18 +66,24 @@ export interface Disk {
    * entry of the source's log, committed or not. @returns the `leftIds` of the new data.
    */
   build(options: BuildOptions, signal: AbortSignal): Promise<readonly string[]>;
-  /** Moves the member's data aside, and puts the staged data in its place. After a crash it continues, or does nothing. */
+  /**
+   * Moves the member's data aside, and puts the staged data in its place. If it is called again after a crash, it
+   * finishes whatever is left.
+   */
   install(): void;
   /** Removes a fetched backup and staged data. */
   discard(): void;
 }
 
 export interface BuildOptions {
-  /** Without `folder`, `data` means the stopped member's. `backup` means the one that was fetched. */
+  /**
+   * `data` without `folder` means the stopped member's data. `backup` means the backup that `fetchBackup` has
+   * downloaded.
+   */
   readonly source:
     | { readonly type: "data"; readonly folder?: string | undefined }
     | { readonly type: "backup" };
-  /** It has one member, which is this machine. */
+  /** The new cluster, whose only member is this machine. */
   readonly cluster: FoundedCluster;
   /** The new cluster's first revision. The build fails unless that is above the source's. */
   readonly revision: number;

@@ -5,16 +5,19 @@ import type { ProgramVersion } from "../rules/turnover/check-version.ts";
 
 export interface MemberProgram {
   /**
-   * Lets the program check its flags, certificates and ports, without data.
-   * @returns its version, if it tells it. @throws RefusedError flags, listen_failed
+   * Makes a trial start without data, so that the program checks its flags, certificates and ports.
+   * @returns the program's version, if it reveals it.
+   * @throws RefusedError flags, listen_failed
    */
   tryStart(signal: AbortSignal): Promise<ProgramVersion | undefined>;
   /**
-   * Answers at the stopped member's peer ports while `work` runs.
-   * @returns undefined, without running it, if only the member can open them, as in a container.
+   * Listens on the stopped member's peer ports while `work` runs.
+   * @returns undefined, without running `work`, if only the member can open those ports, for example in a container.
    */
   holdPeerPorts<T>(work: () => Promise<T>): Promise<T | undefined>;
-  /** The variable that would send the program's calls to this peer through an HTTP proxy. */
+  /**
+   * Returns the environment variable that would send the program's calls to this peer through an HTTP proxy, if any.
+   */
   findProxyVariable(peerUrl: string): string | undefined;
   /** @throws EnvironmentError if the program cannot be run. */
   start(options: StartOptions): Promise<MemberProcess>;
@@ -23,7 +26,7 @@ export interface MemberProgram {
 export interface StartOptions {
   /** The values of `--initial-cluster-state` and `--initial-cluster`. Undefined for a member with data. */
   readonly initial?: { readonly type: "new" | "existing"; readonly cluster: InitialCluster } | undefined;
-  /** Keeps the end of the member's log for `MemberExit.log`, and still passes all of it on. */
+  /** Whether to keep the end of the member's log for `MemberExit.log`. The whole log is passed on in either case. */
   readonly keepsLog?: boolean;
 }
 

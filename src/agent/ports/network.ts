@@ -8,26 +8,28 @@ import type { RunningCluster } from "../rules/survey.ts";
 import type { AgentApi } from "./agent-api.ts";
 
 export interface AgentNetwork {
-  /** Sends nothing yet. @param address `HOST:PORT`, or the path of the local socket. */
+  /** Returns a client, but does not connect yet. @param address `HOST:PORT`, or the path of the local socket. */
   connect(address: string, signal: AbortSignal): AgentApi;
-  /** Never rejects. */
+  /** Finds out what responds at a peer URL. Never rejects. */
   probePeer(url: string, signal: AbortSignal): Promise<PeerAnswer>;
 }
 
-/** Never rejects. @returns the status of the machine that has this member, or undefined if its agent is silent. */
+/**
+ * Returns the status of the machine that has this member, or undefined if its agent does not respond. Never rejects.
+ */
 export type AskAgent = (member: Pick<Member, "id" | "peerUrls">) => Promise<MachineStatus | undefined>;
 
-/** The members' own ports. */
+/** Calls the members directly, at their peer and client ports. */
 export interface MemberNetwork {
-  /** The lists of the peers that answer. This needs no quorum and no login, and so proves nothing. */
+  /** Returns the member list of each peer that responds. This needs no quorum and no login, so it is only a hint. */
   views(
     urls: readonly string[],
   ): Promise<readonly { readonly clusterId: bigint; readonly members: readonly Member[] }[]>;
-  /** Whether this very member runs, by its agent's word or by its own metrics. */
+  /** Whether a member with this ID is running, according to its agent or its own metrics. */
   isServing(member: Member): Promise<boolean>;
   /** Connects without a certificate to see how the member's URLs are protected. A side that does not answer is absent. */
   observeProtection(member: Member): Promise<Partial<Protection>>;
-  /** Sends nothing yet. */
+  /** Returns a client, but does not connect yet. */
   openCluster(location: ClusterLocation): OpenCluster;
 }
 

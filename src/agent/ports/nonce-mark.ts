@@ -1,6 +1,9 @@
 /** A founder's proof that it is the machine which has registered. Pure. */
 
-/** A nonce on this machine's disk. It must be gone once the member has data, because it proves that it never voted. */
+/**
+ * A nonce on this machine's disk. Its presence proves that the member has never voted, so it must be removed once the
+ * member has data.
+ */
 export interface NonceMark {
   read(): string | undefined;
   /** Stores a new random nonce durably. */

@@ -20,10 +20,13 @@ import type { LocalMachine } from "../state/local-machine.ts";
 import { withScope } from "../support/with-scope.ts";
 import { findMachines } from "./find-machines.ts";
 
-/** Stands for this machine in a survey, so that a recovery works although its own port or certificate does not. */
+/**
+ * This machine's address in a survey. Calls to it bypass the network, so a recovery works even if the machine's own
+ * port or certificate is broken.
+ */
 const SELF = "self";
 const RETRY_MS = 1000;
-/** An agent that is called calls back within `limitMs`, and normally at once. */
+/** How to wait for the other agents to call back. They normally do so at once, and within `limitMs` at the latest. */
 const CALL_BACK = { pauseMs: 100, limitMs: 12_000 };
 const AGAIN = "run the command again";
 const WITHOUT_SERVICE =
@@ -31,9 +34,12 @@ const WITHOUT_SERVICE =
 
 export class AttemptDriver {
   readonly attempt: Attempt;
-  /** The chosen member stops last. If it is a leader, no other log can then be ahead of its own. */
+  /**
+   * Keeps this machine's member running until the others are frozen. If it is the leader, no other log can then get
+   * ahead of its own.
+   */
   sparesOwnMember = true;
-  /** Ends the work once the attempt is no longer recorded. */
+  /** Cancels the running attempt. The supervisor calls this once the attempt is no longer recorded. */
   cancel: () => void = () => undefined;
   readonly #local: LocalMachine;
   readonly #order: RecoveryOrder;
@@ -64,7 +70,10 @@ export class AttemptDriver {
     };
   }
 
-  /** @throws RefusedError, or the disk's errors. Nothing has changed then. */
+  /**
+   * Records the attempt durably.
+   * @throws RefusedError, or the disk's errors. In that case nothing has changed.
+   */
   record(): void {
     const { machine, store } = this.#local;
     if (this.#order.source.instance !== machine.instance)
@@ -79,7 +88,7 @@ export class AttemptDriver {
     this.#local.driving = { id: this.attempt.id, step: "check" };
   }
 
-  /** Ends with a durable commit or abort, unless the agent stops first. Never rejects. */
+  /** Drives the attempt until it has durably committed or aborted, unless the agent stops first. Never rejects. */
   async run(stopping: AbortSignal): Promise<void> {
     const { logger, contact } = this.#local.machine;
     try {
@@ -112,7 +121,8 @@ export class AttemptDriver {
     disk.discard();
     const before = await this.#findMachines(signal);
     await this.#awaitCalls(before, signal);
-    // Only an answer that this machine does not get can have raised the operator's generation.
+    // If the order's generation is higher than this machine's own plan needs, the operator's command got a response
+    // that this machine does not get.
     if (confirmPlan(this.#order, before).generation < generation)
       throw new RefusedError("not_recovered", "the plan rests on an answer that no machine repeats", {
         advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
@@ -128,7 +138,8 @@ export class AttemptDriver {
     if (plan.backsUp) {
       this.#begin("back-up");
       const { data } = plan.source.machine;
-      // The log's last entries may never be committed. After an abort, their revision would make the cluster look rolled back.
+      // Label the backup with the database's revision, not the log's. The log's last entries may never be committed,
+      // and after an abort their revision would make the cluster look rolled back.
       const committed = { generation: data?.generation ?? 1, revision: data?.contents?.revision ?? 0 };
       const backup = await withAdvice(
         disk.backUpStopped(committed, signal),
@@ -167,7 +178,10 @@ export class AttemptDriver {
     logger.info("committed the recovery", { "cluster-id": clusterId, generation });
   }
 
-  /** The first member sets the bar for all others, so a machine that has never been let in must not lower it. */
+  /**
+   * Rejects a chosen machine without data that has less protection than the others. Such a machine has never passed the
+   * join checks, and as the first member it would set the standard for all later ones.
+   */
   #checkProtection({ machines }: MachineSurvey): void {
     const { contact, protection } = this.#local.machine;
     if (this.#local.data !== undefined || protection.allowsLess) return;
@@ -193,8 +207,9 @@ export class AttemptDriver {
   }
 
   /**
-   * Anybody with the secret can announce an address, and pose there as a silent member. So a machine counts only if this
-   * machine's own disk lists it, or if it has a route to this agent's port.
+   * Waits until every machine in the survey is trusted. Anybody with the secret can announce an address and pose there
+   * as a silent member. So a machine counts only if this machine's own disk lists it, or if it has called this agent's
+   * port.
    */
   async #awaitCalls({ machines }: MachineSurvey, signal: AbortSignal): Promise<void> {
     const { machine, addresses, data } = this.#local;
@@ -226,7 +241,10 @@ export class AttemptDriver {
     }
   }
 
-  /** @returns the machines' answers once none of their logs can grow any more. */
+  /**
+   * Freezes all machines, this one last. Then asks them again, now that their logs can no longer grow, and returns the
+   * new survey.
+   */
   async #freeze(before: MachineSurvey, signal: AbortSignal): Promise<MachineSurvey> {
     const isSelf = ({ instance }: AnsweringMachine): boolean => instance === this.#local.machine.instance;
     const call = <T>(machine: AnsweringMachine, send: (agent: AgentApi) => Promise<T>): Promise<T> =>
@@ -251,7 +269,8 @@ export class AttemptDriver {
         });
       return { ...status, address: machine.address, clockAheadMs: machine.clockAheadMs };
     };
-    // The fetched backup has used some of the space that was checked before.
+    // Skip the free-space check this time. It has passed before, and the fetched backup has since used some of that
+    // space.
     const machines = (await Promise.all(before.machines.map(askAgain))).map((each) => ({
       ...each,
       freeBytes: Number.MAX_SAFE_INTEGER,
@@ -259,7 +278,10 @@ export class AttemptDriver {
     return { ...before, machines };
   }
 
-  /** The abort must be durable before anybody hears of it, because a commit that has failed may still have reached the disk. */
+  /**
+   * Records the abort, and retries until it is durable. No other machine may hear of it earlier, because a commit whose
+   * write failed may still have reached the disk.
+   */
   async #abort(why: Problem, stopping: AbortSignal): Promise<void> {
     const { machine, store } = this.#local;
     const tryTo = (action: string, work: () => void): boolean => {

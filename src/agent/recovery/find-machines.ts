@@ -14,7 +14,7 @@ import type {
   PeerAnswer,
 } from "../rules/machine-survey.ts";
 
-/** Further addresses are not asked, so that no answer can make the search endless. */
+/** The maximum number of addresses to ask, so that no response can make the search endless. */
 const TARGETS_MAX = 1024;
 
 /** The machines that the discovery service lists. They only tell the command where to ask. */
@@ -40,7 +40,7 @@ export interface Search {
   readonly signal: AbortSignal;
 }
 
-/** A service that fails gives no hints, and that is no error. */
+/** Reads the token. If the service fails, this returns no contacts and the error, instead of throwing. */
 export async function readHints(token: { read(): Promise<VerifiedState> }): Promise<Hints> {
   try {
     const { descriptor, registrations, report, announcements = [] } = await token.read();
@@ -75,7 +75,8 @@ export async function findMachines({
     const agent = network.connect(address, signal);
     try {
       const status = await (query === undefined ? agent.status() : agent.inspect(query));
-      // A machine may also answer under an alias, but others know it by the address in its own peer URLs.
+      // A machine may also respond under an alias. Prefer the address from its own peer URLs, because the others know
+      // it by that address.
       const earlier = machines.get(status.instance);
       if (earlier !== undefined && listAgentAddresses(earlier).includes(earlier.address)) return;
       machines.set(status.instance, { ...status, address, clockAheadMs: status.time - date() });

@@ -1,4 +1,7 @@
-/** The operator's command only watches an attempt and the growth of the new cluster, so it can be interrupted at any point. */
+/**
+ * Follows an attempt, and then the growth of the new cluster. The operator's command only watches, so it can be
+ * interrupted at any point.
+ */
 import { EnvironmentError, isExpected, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import type { Clock } from "../ports/machine.ts";
@@ -10,7 +13,10 @@ import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import { joinNames } from "./format-plan.ts";
 
 const POLL_MS = 500;
-/** The command gives up on a machine that is silent for this long, or on a cluster that makes no progress for that long. */
+/**
+ * The command gives up on a machine that is silent for SILENCE_MS, and on a cluster that makes no progress for
+ * STALL_MS.
+ */
 const SILENCE_MS = 30_000;
 const STALL_MS = 120_000;
 /** A machine normally joins within this time. After it, the command says what each one waits for. */
@@ -54,7 +60,7 @@ export async function followAttempt(
 }
 
 /**
- * Resolves once the cluster has its full size, or has all the machines that there are.
+ * Prints the new cluster's progress. Resolves once it has its full size, or once all available machines have joined.
  * @param missing The names of the old members that have not answered.
  * @throws RefusedError not_recovered, EnvironmentError timeout
  */

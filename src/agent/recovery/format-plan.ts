@@ -26,9 +26,10 @@ const UNITS = [
 ] as const;
 
 /**
- * One row for each machine and each silent member, and one for the best backup. Every recovery moves more data aside, so
- * such data gets a row only if it matters to this decision.
- * @param named The addresses that the operator has given. @param now Milliseconds since 1970.
+ * Formats a table with one row for each machine and each silent member, and one for the best backup. Every recovery
+ * moves more data aside, so such data only gets a row if it matters to this decision.
+ * @param named The addresses that the operator has given.
+ * @param now Milliseconds since 1970.
  */
 export function formatSources(
   decision: RecoveryDecision,
@@ -78,7 +79,8 @@ export function formatSources(
       `no answer (${describeSilence(member)})`,
     ]);
   for (const [address, { type, text }] of failures) {
-    // A former member's address is expected to be silent, unless it is all that there is to show.
+    // Former members' addresses are expected to be silent. Show a failure only if the operator named the address, if no
+    // machine has responded, or if a certificate was rejected.
     const isWanted = named.includes(address) || machines.length === 0 || type === "certificate";
     if (isWanted && !rows.some((row) => row[1] === address))
       rows.push([mark(false, "-"), address, "-", "-", `no answer (agent: ${text})`]);

@@ -1,6 +1,6 @@
 /**
- * Keeps calling the other machines' agents, and answers their calls. This one exchange teaches them each other's ports,
- * ends a freeze, and fences the members of a replaced cluster (step 8 of a recovery).
+ * Regularly exchanges greetings with the other machines' agents. Through these greetings, agents learn each other's
+ * ports, end a freeze, and fence the members of a replaced cluster (step 8 of a recovery).
  */
 import { isExpected } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
@@ -10,21 +10,24 @@ import { hasMoved } from "../rules/decide-restart.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import type { LocalMachine } from "../state/local-machine.ts";
 
-/** The pause between two calls: while this machine is frozen, between members that serve together, and otherwise. */
+/**
+ * The pause between two calls to one address: while this machine is frozen, while both members serve in the same
+ * cluster, and otherwise.
+ */
 const PAUSE_MS = { frozen: 1000, settled: 30_000, other: 5000 };
-/** Beyond this number, the addresses that only the token names are not called. */
+/** The maximum number of addresses to call. Those that only the token names are dropped first. */
 const ADDRESSES_MAX = 256;
 
 interface Call {
   readonly atMs: number;
-  /** The news that it has carried. */
+  /** Summarizes the greeting that was sent. A greeting with a different summary is sent without a pause. */
   readonly summary: string;
   pending: Promise<Greeting | undefined> | undefined;
   answer: Greeting | undefined;
 }
 
 export class Greeter {
-  /** The last cluster that has called this machine although it does not list its member at this address. */
+  /** The last cluster that has called this machine but does not list its member at this address. */
   introduction: ClusterMembers | undefined;
   readonly #local: LocalMachine;
   readonly #signal: AbortSignal;
@@ -55,15 +58,19 @@ export class Greeter {
       const isInPlace = own !== undefined && !hasMoved(own, this.#local.machine.contact);
       this.introduction = isInPlace ? undefined : serving;
     }
-    // The caller may not trust this machine's answer, so it gets the same word at its own port.
+    // The caller may not trust a response from this machine, so we also send the same greeting to the caller's own
+    // port.
     const answer = this.#createGreeting();
-    // The same word is not repeated at once, or two machines without a leader would call each other back without end.
+    // Pause before repeating an unchanged greeting, or two machines without a leader would call each other back
+    // forever.
     const pauseMs = serving === undefined ? PAUSE_MS.other : PAUSE_MS.settled;
     for (const address of this.#listAddresses([from])) void this.#callIfDue(address, answer, pauseMs);
     return answer;
   }
 
-  /** Calls every machine that is due. Never rejects. @returns once those have answered whose word counts here. */
+  /**
+   * Calls every machine that is due, and resolves once the calls to the trusted addresses have finished. Never rejects.
+   */
   async callAll(): Promise<void> {
     const { addresses, store, token, serving, data } = this.#local;
     const { lineage, mayFence, attempts } = store.current;
@@ -91,15 +98,21 @@ export class Greeter {
     await Promise.all(calls.slice(0, trusted.length));
   }
 
-  /** Only the operator chooses between the sides of a split, so one must not take the other's member during an election. */
+  /**
+   * Whether the calling cluster is the other side of a split. Only the operator may choose between the sides, so one
+   * side must not take over the other's member during an election.
+   */
   #isRival({ clusterId }: ClusterMembers): boolean {
     const { data, generation } = this.#local;
     if (data?.state !== "intact" || data.clusterId === clusterId) return false;
-    // Data that this token has followed is not foreign. The caller may be a new machine that a forged report has lured away.
+    // If this token has ever followed the data's cluster, the data is not foreign. The caller may then just be a new
+    // machine that a forged report has misled.
     return generation() !== undefined || data.members.filter(({ isLearner }) => !isLearner).length === 1;
   }
 
-  /** The addresses on this machine's own disk. A forged report could name any other. */
+  /**
+   * Lists the addresses that are stored on this machine's own disk. Any other address could come from a forged report.
+   */
   #listTrusted(): readonly string[] {
     const { addresses, store, data } = this.#local;
     const { lineage, attempts } = store.current;

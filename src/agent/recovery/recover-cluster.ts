@@ -35,7 +35,7 @@ export interface RecoveryPorts extends FollowPorts {
   readonly confirmGone: (member: SilentMember) => Promise<boolean>;
   /** Rejects unless the operator accepts the plan that was printed. */
   readonly confirmPlan: (plan: FullPlan) => Promise<void>;
-  /** Called once the recovery would go on without this command. */
+  /** Called at the point from which the recovery continues even if this command is interrupted. */
   readonly onHandover: (machine: string) => void;
 }
 
@@ -110,7 +110,8 @@ export async function recoverCluster(
     await ports.network.connect(chosen.address, ports.signal).recover(order);
   } catch (error) {
     if (!isExpected(error)) throw error;
-    // Without an answer, the order may have arrived, and the machine's status says whether it has.
+    // If there was no response, the order may still have arrived. Go on, because the machine's status will show whether
+    // it did.
     if (!(error instanceof NoAnswerError))
       throw new RefusedError("not_recovered", `${chosen.name} has rejected the plan: ${error.problem}`, {
         advice: error.advice ?? "repair that, and run the command again",
@@ -121,7 +122,10 @@ export async function recoverCluster(
   return follow(chosen, { id: order.id, clusterId, command: formatExactCommand(order) });
 }
 
-/** The attempt may have backed up the present state, and the same command would then restore the very mistake. */
+/**
+ * Adds the exact command to an error's advice. The attempt may have backed up the present state, so repeating the typed
+ * command could restore the very state that the operator wants to undo.
+ */
 function adviseExactCommand(cause: unknown, command: string): unknown {
   if (!isExpected(cause)) return cause;
   const advice = `${cause.advice}; to repeat this restore, use \`quorate ${command}\` with your other flags, because a later backup may now hold the state that you want to undo`;
@@ -159,7 +163,10 @@ async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryReques
   }
 }
 
-/** A member notices the loss of its quorum only after an election timeout, and an election looks like such a loss. */
+/**
+ * Returns how long to keep surveying before accepting this decision. A member notices that it has lost its quorum only
+ * after an election timeout, and an ordinary election looks just like a lost quorum.
+ */
 function choosePatienceMs(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
@@ -206,7 +213,10 @@ async function reportHealthy(
     await followGrowth(ports, machine, machines, []);
 }
 
-/** `--yes` never stands for this, because only the operator can know that a silent machine is off. */
+/**
+ * Has the operator confirm each silent voter by name, and returns all members that are declared gone. `--yes` never
+ * skips this, because only the operator can know that a silent machine is switched off.
+ */
 async function confirmGone(
   ports: RecoveryPorts,
   plan: FullPlan,

@@ -8,18 +8,27 @@ import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts"
 import type { ClusterMembers, LastWrite } from "./machine-status.ts";
 import type { ReportHint } from "./recovery-request.ts";
 
-/** A machine that has slept through more aborts than this stays frozen until the next recovery. */
+/**
+ * How many aborted attempts an agent remembers. A frozen machine that was down during more aborts than this stays
+ * frozen until the next recovery.
+ */
 const ABORTED_MAX = 32;
 
 export interface AgentState {
   /** The token with which the member last started. */
   readonly token?: string | undefined;
-  /** Its other token at that start, if the secret was being replaced. */
+  /** The previous token at that start, if the secret was being replaced. */
   readonly previousToken?: string | undefined;
   readonly member?: RememberedMember | undefined;
-  /** From before the member's last start. A start touches the files, which would make old data look new in a plan. */
+  /**
+   * The last write before the member's last start. A start touches the files, which would otherwise make old data look
+   * new in a recovery plan.
+   */
   readonly lastWrite?: LastWrite | undefined;
-  /** The learners that this machine has started since it last had a vote. It outlasts restarts, which must not end a step back. */
+  /**
+   * Counts the learners that this machine has started since it last had a vote. It is stored so that a restart does not
+   * reset the back-off.
+   */
   readonly unpromoted?: { readonly clusterId: string; readonly count: number } | undefined;
   readonly attemptedGeneration: number;
   readonly attempts: readonly OpenAttempt[];
@@ -27,18 +36,19 @@ export interface AgentState {
   readonly aborted: readonly AbortedAttempt[];
   readonly lineage?: Lineage | undefined;
   /**
-   * Whether the lineage was made here or has arrived at this agent's port. Only then does the agent pass it on. Otherwise
-   * somebody with the secret but without a route could lure a new machine, and let it carry his fence to the members.
+   * Whether the lineage was created here or arrived in a request at this agent's port. Only then does the agent pass it
+   * on. Otherwise an attacker with the secret but no route to the members could give a forged lineage to a new machine,
+   * which would then use it to fence the members.
    */
   readonly mayFence?: boolean | undefined;
   /** Set from the commit of this machine's attempt until the new cluster has had a leader. */
   readonly founding?: "install" | "start" | undefined;
-  /** It outlasts `--backup-to`, so that the machine can say that its backups have stopped. */
+  /** This is kept even if `--backup-to` is removed, so that the machine can report that its backups have stopped. */
   readonly backup?: RememberedBackups | undefined;
   readonly heldBackups?: readonly HeldBackup[] | undefined;
 }
 
-/** The status holds only for the backups of this cluster, with this token's secret. */
+/** The backup status, with the cluster and the token for which it is valid. */
 export interface RememberedBackups {
   readonly clusterId: string;
   readonly token: string;
@@ -48,13 +58,16 @@ export interface RememberedBackups {
 /** A backup that retention must keep for a restore. */
 export interface HeldBackup {
   readonly name: string;
-  /** The attempt's generation. A cluster with this generation or a higher one ends the need. */
+  /** The attempt's generation. The backup is released once a recovery has reached this generation or a higher one. */
   readonly generation: number;
   /** Milliseconds since 1970, by this machine's clock. */
   readonly since: number;
 }
 
-/** The member as the agent last saw it. It has the other agents' ports, and it outlasts damage to the data. */
+/**
+ * The member as the agent last saw it. This record includes the other agents' ports, and survives damage to the
+ * member's data.
+ */
 export interface RememberedMember extends ClusterMembers {
   readonly memberId: string;
   /** From the last report of this cluster that the member saw. A lineage overrides it. */
@@ -84,7 +97,8 @@ const SUPERSEDED: Problem = {
  * higher one may still abort. @throws RefusedError attempt_superseded
  */
 export function recordAttempt(state: AgentState, attempt: OpenAttempt): AgentState {
-  // A generation is used up only by a freeze, because an order that fails the chosen machine's check may rest on lies.
+  // Only a freeze uses up a generation. The chosen machine's own record does not, because the order may be based on
+  // forged responses and still fail that machine's check.
   const attemptedGeneration = Math.max(state.attemptedGeneration, attempt.isOwn ? 0 : attempt.generation);
   if (state.attempts.some(({ id }) => id === attempt.id)) return { ...state, attemptedGeneration };
   const isOver = state.aborted.some(({ id }) => id === attempt.id) || !isPending(attempt, state.lineage);
@@ -97,19 +111,20 @@ export function recordAttempt(state: AgentState, attempt: OpenAttempt): AgentSta
   };
 }
 
-/** Changes nothing if the attempt has already ended. */
+/** Aborts one of this machine's own attempts. Does nothing if the attempt has already ended. */
 export function abortAttempt(state: AgentState, id: string, why: Problem): AgentState {
   return abortOwn(state, (attempt) => attempt.id === id, why);
 }
 
 /**
- * Ends the attempt that the agent was driving when it stopped. At another address, this disk may be a copy whose
- * original is about to commit, so the attempt stays open and is no longer this machine's to abort.
+ * Aborts the attempt that the agent was driving when it stopped. If the machine has a new address, this disk may be a
+ * copy whose original is about to commit. In that case the attempt stays open, and this machine may no longer abort it.
  */
 export function abortAfterRestart(state: AgentState, self: Contact): AgentState {
   const attempts = state.attempts.flatMap((each) => {
     if (!hasMoved(each.chosen, self)) return each;
-    // Before its own freeze, this disk has promised nothing, and the order's generation may still rest on lies.
+    // If this machine had not frozen itself yet, just forget the attempt. The disk has promised nothing, and the
+    // order's generation may be based on forged responses.
     const isUnfrozen = each.isOwn && each.generation > state.attemptedGeneration;
     return isUnfrozen ? [] : { ...each, isOwn: false };
   });
@@ -119,7 +134,10 @@ export function abortAfterRestart(state: AgentState, self: Contact): AgentState 
   });
 }
 
-/** The point of no return. @throws RefusedError attempt_superseded */
+/**
+ * Commits the attempt, which is the point of no return.
+ * @throws RefusedError attempt_superseded
+ */
 export function commitAttempt(state: AgentState, id: string, lineage: Lineage): AgentState {
   if (!state.attempts.some((each) => each.id === id)) throw supersededError();
   return { ...state, attempts: [], lineage, mayFence: true, founding: "install" };
@@ -158,11 +176,14 @@ export function rememberLearner(state: AgentState, clusterId: string): AgentStat
   return { ...state, unpromoted: { clusterId, count: countUnpromoted(state, clusterId) + 1 } };
 }
 
-/** How a greeting arrived. The answers of all other addresses are ignored, because a forged report can name any address. */
+/**
+ * How a greeting arrived: as a request at this agent's port, or as the answer from an address on this machine's own
+ * disk. Answers from all other addresses are ignored, because a forged report can name any address.
+ */
 export type Channel = "request" | "answer";
 
 /**
- * Applies another agent's direct word.
+ * Updates the state from another agent's greeting: drops the attempts that it has aborted, and may adopt its lineage.
  * @param dataClusterId The cluster of this machine's data, if it has any.
  */
 export function applyGreeting(
@@ -179,12 +200,14 @@ export function applyGreeting(
   const mayFence = channel === "request";
   if (lineage.clusterId === state.lineage?.clusterId) {
     const members = isServing ? serving.members : state.lineage.members;
-    // An answer must not add anything to a lineage that this agent passes on, and a request replaces an answer's.
+    // Keep the known lineage, so that an answer cannot add to one that this agent passes on. The exception is a
+    // request, which replaces a lineage that only came from an answer.
     const known = mayFence && !state.mayFence ? lineage : state.lineage;
     return { ...thawed, lineage: { ...known, members }, mayFence: mayFence || state.mayFence };
   }
   if (!isSuccessor(state, lineage, isServing, dataClusterId)) return thawed;
-  // An attempt that ends a split in favour of this side hears of the other side as soon as it calls there.
+  // Abort only the attempts that do not replace the new lineage's cluster. An attempt that resolves a split in favour
+  // of this side receives the other side's lineage as soon as it calls there, and must survive that.
   const rest = abortOwn(thawed, (each) => !isPending(each, lineage), SUPERSEDED);
   const attempts = rest.attempts.filter((each) => isPending(each, lineage));
   const founding = state.founding === "install" ? state.founding : undefined;
@@ -202,11 +225,11 @@ function isSuccessor(
   if (ownId === lineage.clusterId) return true;
   // Two recoveries that did not know of each other are a split, and only the operator can choose between them.
   if (ownId !== undefined && !isReplaced(lineage, ownId)) return false;
-  // A machine that has not joined either of them yet follows the one that it finds alive.
+  // A machine that has not joined either recovered cluster yet follows the one that is serving.
   return known === undefined || isReplaced(lineage, known.clusterId) || isServing;
 }
 
-/** An attempt matters only if it was planned with knowledge of the last recovery. */
+/** Whether an attempt still matters, which it does only if it was planned with knowledge of the last recovery. */
 function isPending(attempt: Attempt, lineage: Lineage | undefined): boolean {
   return lineage === undefined || attempt.replaces.includes(lineage.clusterId);
 }

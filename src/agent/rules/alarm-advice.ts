@@ -1,6 +1,12 @@
-/** An alarm stops all writes, and therefore the lock that every member change needs. Pure. */
+/**
+ * Explains why an alarm blocks member changes: it stops all writes, so nobody can take the lock that each change needs.
+ * Pure.
+ */
 
-/** @param errors From a member's status, such as `memberID:8630161756594109333 alarm:NOSPACE `. */
+/**
+ * Describes the alarm and how to clear it, or returns undefined if there is none.
+ * @param errors The errors in a member's status, such as `memberID:8630161756594109333 alarm:NOSPACE `.
+ */
 export function alarmAdvice(errors: readonly string[]): string | undefined {
   const has = (alarm: string): boolean => errors.some((text) => text.includes(`alarm:${alarm}`));
   if (has("CORRUPT"))

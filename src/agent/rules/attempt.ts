@@ -6,14 +6,20 @@ export interface Attempt {
   /** 32 random hex digits. They are also the new cluster's `--initial-cluster-token`. */
   readonly id: string;
   readonly generation: number;
-  /** The ID that the new cluster will have. A later recovery can fence it without knowing whether it came to be. */
+  /**
+   * The ID that the new cluster will have. With it, a later recovery can fence that cluster without knowing whether it
+   * was ever created.
+   */
   readonly clusterId: string;
   readonly chosen: Contact;
   /** The IDs of the clusters that it is going to replace. */
   readonly replaces: readonly string[];
-  /** The command that repeats it. A restore names its backup's own time, because `latest` may soon mean another backup. */
+  /**
+   * The command that repeats the attempt. For a restore it has the backup's exact time, because `latest` may soon mean
+   * another backup.
+   */
   readonly command: string;
-  /** The command that began it, such as `restore --time latest`. Never advise it. */
+  /** The command as the operator typed it, such as `restore --time latest`. Never suggest this one in advice. */
   readonly typedCommand?: string | undefined;
   /** The name of the backup that it starts from. */
   readonly backup?: string | undefined;

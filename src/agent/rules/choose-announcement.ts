@@ -11,9 +11,9 @@ export const ELECTION_MS = 5000;
 export type News = Pick<Announcement, "kind" | "reason">;
 
 /**
+ * Returns the announcement that this machine should make, or undefined if all is well.
  * @param reportedId The cluster that the token follows.
  * @param leaderlessMs How long the member has been running without a leader.
- * @returns undefined if all is well.
  */
 export function chooseAnnouncement(
   status: MachineStatus,
@@ -39,7 +39,8 @@ export function chooseAnnouncement(
       ? undefined
       : { kind: "waiting", reason: hidePaths(activity.reason) };
 
-  // A recovered cluster is about to take the token over from the one that it has replaced.
+  // A report of another cluster is no split if this cluster has replaced that one, because it is about to take over the
+  // token.
   if (
     data !== undefined &&
     reportedId !== undefined &&
@@ -54,7 +55,7 @@ export function chooseAnnouncement(
     const fault = faults.find(({ kind }) => kind === "report");
     return fault && { kind: "cannot-report", reason: hidePaths((member.fault ?? fault).problem) };
   }
-  // Nobody can find a machine with a new address until it says where it is.
+  // Announce this without waiting for an election, because nobody can find a machine with a new address until it does.
   if (isAtNewAddress(status)) return { kind: "no-quorum", reason: "it has a new address, and no leader" };
   return leaderlessMs < ELECTION_MS ? undefined : { kind: "no-quorum", reason: "it has no leader" };
 }
@@ -65,7 +66,7 @@ export function isAtNewAddress(status: MachineStatus): boolean {
   return data?.members.some((each) => each.id === data.memberId && hasMoved(each, status)) === true;
 }
 
-/** Anybody with the token's URL can read an announcement. */
+/** Removes file paths from a text, because anybody with the token's URL can read an announcement. */
 function hidePaths(text: string): string {
   return text.replaceAll(/(?<=^|[\s("'])(?:\/[^\s/,;:)"']+){2,}/g, "…");
 }

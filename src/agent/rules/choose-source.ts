@@ -54,7 +54,10 @@ export function chooseSource({ from, time }: RecoveryCommand, options: SourceOpt
   };
 }
 
-/** The value of `--from` for a machine's data. The agent's address stands for a name that two machines have. */
+/**
+ * Returns the value of `--from` that selects a machine's data. If two machines have the same name, it uses the agent's
+ * address instead.
+ */
 export function nameSource(
   { machine, data }: Pick<RecoverySource, "machine" | "data">,
   machines: readonly AnsweringMachine[],
@@ -101,7 +104,10 @@ function chooseNewest(options: SourceOptions): SourceChoice {
   return { type: "source", source: best };
 }
 
-/** A member's data beats a backup of the same age, and retired members' data comes last. */
+/**
+ * Sorts one cluster's sources, best first. A member's data beats an equally recent backup. Data that was moved aside or
+ * belongs to a removed member comes last.
+ */
 function rankWithinCluster(
   sources: readonly RecoverySource[],
   accepted: SourceId | undefined,
@@ -122,14 +128,14 @@ function rankWithinCluster(
     );
 }
 
-/** Finds data of another cluster with writes that no recovery has given up. */
+/** Finds data of another cluster that has writes which no recovery has already chosen to discard. */
 export function findRival(
   other: KnownCluster,
   top: KnownCluster,
   machines: readonly AnsweringMachine[],
 ): RecoverySource | undefined {
   const usable = other.sources.filter(isUsable);
-  // An earlier generation's backups are this cluster's own past.
+  // Backups of an earlier generation do not compete, because they are this cluster's own history.
   if (other.state !== "replaced")
     return usable.find(({ data }) => data !== undefined || other.generation === top.generation);
   const lineages = machines
@@ -169,14 +175,14 @@ function chooseBackup(
   const originals = listOriginals(best, sources, options);
   const original = pickBackup(time, originals) ?? pickBackup("latest", originals);
   if (original === undefined) return { type: "source", source: best };
-  // The operator has named the backup, for example after this very conflict.
+  // If the operator has named one of the two backups by its exact time, for example to resolve this conflict, use it.
   const isNamed = ({ backup }: RecoverySource): boolean =>
     time !== "latest" && formatTime(time) === formatTime(backup?.time ?? 0);
   const named = [original, best].find(isNamed);
   if (named !== undefined) return { type: "source", source: named };
   if (!machines.some(({ member, data }) => hasLeader(member) && data?.clusterId === original.clusterId))
     return describeConflict(MAY_BE_COPY, [original, best], machines);
-  // A cluster that serves goes back in its own history.
+  // The original cluster is serving, so ignore the copy's backups and restore from the original's own history.
   const rest = sources.filter(({ clusterId }) => clusterId !== best.clusterId);
   return chooseBackup(time, rest, options);
 }
@@ -189,7 +195,7 @@ function pickBackup(time: number | "latest", sources: readonly RecoverySource[])
   return findBackup(byMachine, time)?.source;
 }
 
-/** If the source may be the backup of a copy, returns the backups of the cluster that was copied. */
+/** If the source may be a backup from a copy of the cluster, returns the backups of the original cluster. */
 function listOriginals(
   { backup }: RecoverySource,
   sources: readonly RecoverySource[],
@@ -198,7 +204,8 @@ function listOriginals(
   const heldIds = machines.flatMap(({ data, lineage }) => [data?.clusterId, lineage?.clusterId]);
   if (backup === undefined || heldIds.includes(backup.clusterId)) return [];
   const listed = sources.flatMap((source) => source.backup ?? []);
-  // Until the original's next backup, the only sign is that neither its machines nor its token have moved on.
+  // Until the original takes its next backup, the only sign of a copy is that the machines or the token still belong to
+  // the earlier cluster.
   const isKnown = machines.some(({ lineage }) => isReplaced(lineage, backup.clusterId));
   const unmoved = listed.find(
     ({ clusterId, generation }) =>
@@ -210,22 +217,25 @@ function listOriginals(
   return sources.filter((source) => source.backup !== undefined && source.clusterId === original?.clusterId);
 }
 
-/** Returns the backup that a restore to `time` means. Of several equal ones, it returns the first. */
+/** Returns the backup that a restore to `time` would use. If several are equally good, it returns the first. */
 export function findBackup<T extends ListedBackup>(
   backups: readonly T[],
   time: number | "latest",
 ): T | undefined {
-  // Backups are listed to the second.
+  // Ignore the milliseconds, because backups are listed with whole seconds.
   const early = backups.filter((each) => time === "latest" || Math.floor(each.time / 1000) * 1000 <= time);
   return early.toSorted((a, b) => {
     const byHistory = b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry);
-    // A machine with a wrong clock must not decide which backup is the latest.
+    // For `latest`, compare generations and log positions first, so that a machine with a wrong clock cannot decide.
     if (time === "latest" && byHistory !== 0) return byHistory;
     return b.time - a.time;
   })[0];
 }
 
-/** A restore backs up the chosen machine's data first, so the leader is the best one. */
+/**
+ * Orders the machines that could build the new cluster. The leader is preferred, because a restore first backs up the
+ * chosen machine's data.
+ */
 function compareMachines(a: RecoverySource, b: RecoverySource): number {
   return (
     prefer(hasRoom, a, b) ||

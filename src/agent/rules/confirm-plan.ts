@@ -12,13 +12,16 @@ import { planRecovery, type RecoveryDecision } from "./plan-recovery.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import { identifySource, isSameSource } from "./recovery-source.ts";
 
-/** The fence forgets the oldest clusters, and the members that left first, beyond these numbers. */
+/**
+ * A lineage keeps at most this many replaced clusters, and this many IDs of members that have left. The oldest are
+ * dropped first.
+ */
 const REPLACED_MAX = 64;
 const LEFT_MAX = 128;
 
 export type FullPlan = Extract<RecoveryDecision, { type: "plan" }>;
 
-/** @param id 32 random hex digits. */
+/** Converts an accepted plan to the order for the chosen machine. @param id 32 random hex digits. */
 export function createOrder(
   id: string,
   plan: FullPlan,
@@ -56,7 +59,8 @@ export function confirmPlan(order: RecoveryOrder, survey: MachineSurvey): FullPl
 
   const plan = planRecovery(survey, order.request, order);
   if (plan.type === "healthy" || plan.type === "under-way") reject("the cluster has a quorum again");
-  // The operator's command may not reach what this machine reaches, and would then only make the same plan again.
+  // This machine may reach a machine that the operator's command cannot. Say so, because running the command from the
+  // same place would only produce the same plan again.
   const unseen = machines.find(
     (machine) => !order.machines.some(({ instance }) => instance === machine.instance),
   );
@@ -83,7 +87,8 @@ function describeChange(
 }
 
 /**
- * @param founded Its `leftIds` are those that the new cluster's own data records.
+ * Builds the lineage that the chosen machine commits.
+ * @param founded The new cluster. Its `leftIds` are those that its own data records.
  * @param acceptedIds The clusters that the operator's plan has named.
  */
 export function createLineage(
@@ -106,7 +111,8 @@ export function createLineage(
       revision,
       isFinal,
     }));
-  // The only machine that knew of a cluster may have followed another one since, and that cluster must still be fenced.
+  // A cluster in the operator's plan must be fenced even if it is missing from this one. The only machine that knew of
+  // it may have followed another cluster since.
   const forgotten = acceptedIds
     .filter((id) => !clusters.some(({ clusterId }) => clusterId === id))
     .map((clusterId) => ({
@@ -125,7 +131,7 @@ export function createLineage(
   };
 }
 
-/** The members that have left on purpose. Their own machines may not know it. */
+/** Lists the members that have left on purpose. Their own machines may not know that yet. */
 export function listLeftIds(
   { clusters, sources }: FullPlan,
   { machines }: MachineSurvey,
@@ -136,7 +142,8 @@ export function listLeftIds(
     ...sources.flatMap(({ data }) => data?.contents?.leftIds ?? []),
     ...more,
   ];
-  // `quorate leave` records a member before it removes it, and may have been interrupted in between.
+  // Skip the IDs that are still members: `quorate leave` records a member before it removes it, and may have been
+  // interrupted in between.
   const members = clusters.flatMap((cluster) => cluster.sources[0]?.data?.members ?? []);
   return [...new Set(recorded)].filter((id) => !members.some((member) => member.id === id));
 }

@@ -21,7 +21,7 @@ export function listAgentAddresses({ peerUrls, agentPort = DEFAULT_AGENT_PORT }:
   return addresses;
 }
 
-/** Drops all other fields. */
+/** Copies only the fields of `Contact` from a larger object. */
 export function toContact({ name, peerUrls, agentPort }: Contact): Contact {
   return { name, peerUrls, agentPort };
 }

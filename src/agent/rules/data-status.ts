@@ -5,7 +5,8 @@ import { comparePositions } from "./log-position.ts";
 import type { DataStatus, LastWrite, StoredData } from "./machine-status.ts";
 
 export function toDataStatus(stored: StoredData, { member, lineage, lastWrite }: AgentState): DataStatus {
-  // A damaged log may no longer name its member.
+  // A damaged log may have lost its member ID. Unless the data was moved aside, assume that it is the remembered
+  // member's.
   const isRemembered =
     stored.memberId === undefined ? stored.folder === undefined : stored.memberId === member?.memberId;
   const remembered = isRemembered ? member : undefined;
@@ -26,7 +27,10 @@ export function toDataStatus(stored: StoredData, { member, lineage, lastWrite }:
   };
 }
 
-/** Data whose log has not grown since its member's start is as old as it was then, whatever its files' times say. */
+/**
+ * Corrects the time of the last write. A start touches the files, so if the log has not grown since then, the
+ * remembered time is the true one.
+ */
 function correctAge(stored: StoredData, remembered: LastWrite | undefined): StoredData {
   const { lastWrite, contents } = stored;
   if (lastWrite === undefined || lastWrite.memberId !== remembered?.memberId) return stored;

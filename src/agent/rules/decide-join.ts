@@ -13,7 +13,7 @@ export interface Newcomer extends Registrant {
   readonly size: number;
   /** How long a member must be silent before this machine replaces it. */
   readonly replaceAfterMs: number;
-  /** Whether it waits for a place while the cluster is full. */
+  /** Whether the machine waits for a vacancy if the cluster is full, instead of giving up. */
   readonly isSpare?: boolean;
   /** How long it leaves a vacancy to other machines, because its earlier learners were not promoted. */
   readonly stepBackMs?: number;
@@ -27,7 +27,10 @@ export type JoinDecision = { readonly reason: string } & (
   | { readonly type: "remove" | "promote"; readonly member: Member }
 );
 
-/** @param isAddRefused Whether the cluster has just rejected this machine as long as a member is down. */
+/**
+ * Chooses a newcomer's next step from one observation of the cluster.
+ * @param isAddRejected Whether the cluster has just rejected this machine's addition because a member is down.
+ */
 export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: boolean): JoinDecision {
   const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
@@ -51,20 +54,27 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
       (isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen))
     );
   if (own[0] !== undefined) return removeIfDead(own[0], self, seen);
-  // Without learners, the new member raises the quorum before it runs.
+  // Before etcd 3.4, a new member is added as a voter and raises the quorum before it runs, so dead voters must be
+  // removed first.
   const mayAdd = hasVacancy && !isAddRefused && seen.hasLearners;
   if (missing !== undefined && !mayAdd) return removeIfDead(missing, self, seen);
   return { type: "add", reason: `the cluster has ${count}` };
 }
 
-/** etcd publishes its name at each start, so a copy of a disk that has run leaves its name on the original. */
+/**
+ * Describes a live member that has this machine's name or peer URL. etcd publishes its name at each start, so if a copy
+ * of a member's disk has run here, the original is now listed under this machine's name.
+ */
 function describeTwin(twin: Member, self: Newcomer, seen: Observation): string {
   const member = describeMember(twin, seen);
   if (sharesUrl(twin, self)) return `${member}; it has this machine's peer URL`;
   return `${member}; it has this machine's name, so choose another --name, or restart the member at ${twin.peerUrls.join(",")} if a copy of its disk has run here`;
 }
 
-/** Any machine promotes a learner that the record names, in case the learner's own machine fails to. */
+/**
+ * Decides whether to promote a learner or to wait. Any machine may promote the learner that the join record names, in
+ * case the learner's own machine fails to.
+ */
 export function awaitLearner(member: Member, { record, answering, learner }: Observation): JoinDecision {
   const label = `learner ${labelOf(member)}`;
   if (findJoiningLearner({ members: [member], record }) === undefined)
@@ -72,7 +82,7 @@ export function awaitLearner(member: Member, { record, answering, learner }: Obs
       type: "wait",
       reason: `${label} was added by hand; promote or remove it with \`etcdctl member\``,
     };
-  // etcd would also promote a learner that has caught up and then died.
+  // Require the learner to respond, because etcd would also promote one that has caught up and then died.
   if (member.name === "" || !answering.has(member.id) || learner?.id !== member.id)
     return { type: "wait", reason: `${label} is joining` };
   if (learner.unreached !== undefined)
@@ -83,7 +93,7 @@ export function awaitLearner(member: Member, { record, answering, learner }: Obs
   return { type: "promote", member, reason: `${label} has started` };
 }
 
-/** The learner that a machine has added for itself. Any other one belongs to an operator. */
+/** Returns the learner that a joining machine has added for itself. Any other learner was added by an operator. */
 export function findJoiningLearner({
   members,
   record,
@@ -92,7 +102,10 @@ export function findJoiningLearner({
   return members.find((member) => member.isLearner && sharesUrl(member, record));
 }
 
-/** Unlike a dead learner, this one may run or keep restarting, and would hold the only place for a learner forever. */
+/**
+ * Decides to remove the joining learner if it has stalled. Unlike a dead learner, a stalled one may be running or
+ * restarting all the time, and would occupy the only learner slot forever.
+ */
 export function removeIfStalled(
   seen: Observation,
   replaceAfterMs: number,
@@ -107,7 +120,7 @@ export function removeIfStalled(
 }
 
 function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDecision {
-  // A learner with our address is left from our own earlier attempt, and has no vote.
+  // A learner with our address is left over from our own earlier attempt. It has no vote, so there is no need to wait.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
   const reason = describeMember(member, seen);
   const silentMs = silenceMs(member, seen);
@@ -119,13 +132,16 @@ function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDe
   };
 }
 
-/** @returns -1 unless the member is silent. */
+/** Returns how long the member has been silent, or -1 if it is not silent. */
 function silenceMs({ id }: Member, { liveness, startMs }: Observation): number {
   const state = liveness.get(id);
   return state?.type === "silent" ? startMs - state.sinceMs : -1;
 }
 
-/** Sorts the longest absence first. Failed heartbeats order the members that died before the observation began. */
+/**
+ * Sorts the member that has been silent longest first. Members that died before the observation began are ordered by
+ * the number of failed sends to them.
+ */
 function byAbsence(a: Member, b: Member, seen: Observation): number {
   const failures = ({ id }: Member): number =>
     [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
@@ -139,7 +155,7 @@ export function describeMember(member: Member, { liveness }: Observation): strin
   return `${member.isLearner ? "learner" : "member"} ${labelOf(member)} ${reason}`;
 }
 
-/** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs stand for it. */
+/** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs are used instead. */
 export function labelOf({ id, name, peerUrls }: Member): string {
   return `${name || peerUrls.join(",")} (${formatId(id)})`;
 }

@@ -8,7 +8,7 @@ import type { JoinRecord } from "./join-record.ts";
 export interface Roster {
   readonly members: readonly Member[];
   readonly record: JoinRecord | undefined;
-  /** Names an alarm that blocks writes, and the way out. */
+  /** Describes an alarm that blocks writes, and how to clear it. */
   readonly alarm?: string | undefined;
   readonly leaderId: bigint;
   /** The members that answered this machine. A voter must also have a leader. */
@@ -22,22 +22,29 @@ export type Goal = Leaver | { readonly size: number };
 
 export interface Leaver {
   readonly id: bigint;
-  /** The token's size, for which the removal waits. Absent if the removal is forced, or if the member is dead. */
+  /**
+   * The token's size. The removal waits until the cluster has that many voters. Absent if the removal is forced, or if
+   * the member is dead.
+   */
   readonly wantedSize?: number | "unknown" | undefined;
 }
 
 export type LeaveDecision =
   | { readonly type: "done" }
   | { readonly type: "wait" | "refuse"; readonly reason: string }
-  /** The cluster already lacks a copy of its data. */
+  /** Wait, because the cluster already has fewer copies of its data than it should. */
   | { readonly type: "hold"; readonly reason: string; readonly advice: string }
   | { readonly type: "remove" | "elect"; readonly member: Member };
 
-/** @param isUrgent Skips the steps that only avoid a disturbance, because the machine is about to stop. It costs no copy. */
+/**
+ * Chooses the next step towards the goal.
+ * @param isUrgent Set if the machine is about to stop. It skips the steps that only avoid a disruption, but never the
+ * wait for missing copies of the data.
+ */
 export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveDecision {
   const member = "id" in goal ? seen.members.find(({ id }) => id === goal.id) : surplusOf(goal.size, seen);
   if (member === undefined) return { type: "done" };
-  // The agents may be about to disarm it.
+  // Wait instead of failing, because the agents may be about to disarm the alarm.
   if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   if (member.isLearner) return { type: "remove", member };
   const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : undefined;
@@ -51,14 +58,18 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   const [successor] = healthy;
   if (successor === undefined || healthy.length <= others.length / 2)
     return { type: "refuse", reason: whyNeeded(member, others, healthy) };
-  // A paused machine may still deliver the promotion of a learner that has died since, and that would raise the quorum.
+  // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
+  // that promotion.
   const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
   if (isLearnerLost && healthy.length <= (others.length + 1) / 2) return { type: "remove", member: learner };
   if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
   return { type: "remove", member };
 }
 
-/** Each voter is a copy of the data, so a member leaves only a complete cluster, and at most one place is ever open. */
+/**
+ * Holds the removal back while another voter is down or missing. Each voter is a copy of the data, so a member may only
+ * leave a complete cluster, and there is never more than one vacancy.
+ */
 function holdForCopies(
   member: Member,
   wantedSize: Leaver["wantedSize"],
@@ -72,7 +83,7 @@ function holdForCopies(
   const hold = (cause: string, advice: string): LeaveDecision => ({
     type: "hold",
     reason: `${cause}, so without ${labelOf(member)} only ${plural(copies, "healthy member")} would have the data`,
-    // The flag does not override the quorum.
+    // Only suggest `--force` if the others would keep a quorum, because the flag does not override that check.
     advice: copies > others.length / 2 ? `${advice}; to leave anyway, set --force` : advice,
   });
   if (down.length > 0)
@@ -95,7 +106,10 @@ function holdForCopies(
   );
 }
 
-/** A joining machine goes first, then an unhealthy member, and then the last name, as in a StatefulSet. */
+/**
+ * Picks the member that a shrink removes next: a joining learner, then an unhealthy member, and then the member whose
+ * name sorts last, as a StatefulSet does.
+ */
 function surplusOf(size: number, seen: Roster): Member | undefined {
   const voters = votersOf(seen);
   const learner = findJoiningLearner(seen);

@@ -10,14 +10,19 @@ export type MoveDecision =
 
 const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 
-/** etcd ignores the flag after its first start, so it may be stale or unset. @param self Its URLs reach this member. */
+/**
+ * Decides whether to update the member's peer URLs. etcd ignores `--initial-advertise-peer-urls` after its first start,
+ * so the flag may be stale or unset, and a change to a local or plain URL is rejected.
+ * @param self This member's ID, and the peer URLs from its settings.
+ */
 export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: readonly Member[]): MoveDecision {
   const own = members.find(({ id }) => id === self.id);
   if (own === undefined || !hasMoved(own, self)) return { type: "stay" };
   const from = own.peerUrls;
   const to = self.peerUrls;
   const differs = `the cluster knows this member at ${from.join(",")}, but --initial-advertise-peer-urls is ${to.join(",")}`;
-  // An update can make a learner look like a voter. It may still be promoted, if another member answers at its old address.
+  // Never update a learner's URLs, because that can make it look like a voter. Keep checking, though: it may still be
+  // promoted if another member responds at its old address.
   if (own.isLearner) return { type: "wait", reason: `${differs}, and a learner cannot change its URLs` };
   const gains = (pattern: RegExp): boolean =>
     to.some((url) => pattern.test(url)) && !from.some((url) => pattern.test(url));

@@ -36,7 +36,11 @@ export const START = { type: "start" } as const;
 const REJOIN = "to move that data aside and join as a new member, set --rejoin";
 const CHECK_SETTINGS = "check --data-dir and the join URL";
 
-/** @param seen The token's cluster, which has a quorum without this machine. Undefined if no survey succeeded. */
+/**
+ * Decides whether to start, wait, rejoin or exit.
+ * @param seen A survey of the token's cluster, which proves that it has a quorum without this machine. Undefined if no
+ * survey succeeded.
+ */
 export function decideRestart(self: ReturningMachine, seen: Observation | undefined): RestartDecision {
   const { data } = self;
   const unusable = (code: ErrorCode, problem: string, advice = REJOIN) =>
@@ -45,25 +49,26 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
       : ({ type: "reject", code, problem, advice } as const);
   if (data.type === "damaged") {
     if (seen !== undefined) return unusable("data_damaged", data.reason);
-    // The agent stays, because a recovery needs to hear from it.
+    // Wait instead of exiting, because a recovery needs this agent's status.
     return {
       type: "wait",
       reason: `${data.reason}; it stays in place until the token's cluster has a quorum; run \`quorate status\` to see the other machines`,
     };
   }
-  // The cluster may be waiting for this member's vote.
+  // Without a survey, start anyway: the cluster may need this member's vote to regain its quorum.
   if (seen === undefined) return START;
   if (data.clusterId !== self.clusterId) {
     const mismatch = `the data belongs to cluster ${formatId(data.clusterId)}, but the join URL to cluster ${formatId(self.clusterId)}`;
     const next = decideJoin({ ...self, isSpare: false }, seen, false);
     if (next.type !== "full") return unusable("other_cluster", mismatch, `${CHECK_SETTINGS}; ${REJOIN}`);
-    // A wrong join URL must not take the members of a healthy cluster.
+    // The token's cluster is full, so keep the data even with `--rejoin`. Otherwise a wrong join URL could take members
+    // away from a healthy cluster.
     const problem = `${mismatch}, which does not need this machine`;
     if (self.isSpare && self.rejoin) return { type: "wait", reason: `${problem}; ${CHECK_SETTINGS}` };
     return { type: "reject", code: "other_cluster", problem, advice: CHECK_SETTINGS };
   }
   const own = seen.members.find(({ id }) => id === data.nodeId);
-  // A service manager restarts a member that has left, which must not take its place again.
+  // A service manager may restart a member that has left on purpose. It must not join again, even with `--rejoin`.
   if (own === undefined && self.hasLeft)
     return {
       type: "reject",
@@ -76,12 +81,13 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     return { ...unusable("member_removed", problem), removal: "removed" };
   }
   if (!hasMoved(own, self))
-    // etcd knows its peers only from its log after a restart. It could not dial them, and so would never learn of its removal.
+    // A learner without a log must join again. After a restart, etcd knows its peers only from its log, so it could not
+    // dial them and would never learn of its removal.
     return self.lacksLog && own.isLearner
       ? { type: "rejoin", reason: `learner ${labelOf(own)} stopped before it had received the log` }
       : START;
   if (seen.liveness.get(own.id)?.type === "alive") return rejectCopy(own);
-  // In some releases of etcd, an update of the peer URLs also makes a learner look like a voter.
+  // A learner cannot move, because in some etcd releases an update of the peer URLs also makes it look like a voter.
   if (own.isLearner)
     return unusable("member_moved", `the data belongs to learner ${labelOf(own)}, which had another address`);
   return START;
@@ -94,7 +100,10 @@ export function describeLeft(memberId: string | undefined): Problem {
   };
 }
 
-/** Other machines would found a second cluster with a token that the data's cluster has not reported to. */
+/**
+ * Rejects a start with existing data if the token can still found a cluster and this machine is not one of its
+ * founders. Other machines would found a second cluster with that token. Call this only for a token without a report.
+ */
 export function rejectIfUnused(
   self: Registrant,
   token: { readonly descriptor: Descriptor | undefined; readonly registrations: readonly Registrant[] },

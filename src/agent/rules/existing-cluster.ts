@@ -4,7 +4,10 @@ import { type InitialCluster, initialCluster, memberValue } from "#client/regist
 import type { Member } from "#etcd/members/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
-/** The other members are named by ID, because their names may be empty or equal. etcd matches them by URL. */
+/**
+ * Names the other members by their IDs, because their names may be empty or duplicated. That works because etcd matches
+ * them by peer URL.
+ */
 export function existingCluster(
   members: readonly Pick<Member, "id" | "peerUrls">[],
   token: string,

@@ -1,4 +1,4 @@
-/** Names the reason why a machine cannot use a cluster's member API, because each has another remedy. Pure. */
+/** Explains why a machine cannot use a cluster's member API. Each cause has its own error code and advice. Pure. */
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
@@ -50,11 +50,11 @@ const EXPLANATIONS = [
 /** One failed request or check. */
 export interface Failure {
   readonly cause: (typeof EXPLANATIONS)[number]["cause"] | "unreachable";
-  /** For a person. It may quote a stranger's response. */
+  /** A readable description. It may quote a response from an untrusted server. */
   readonly text: string;
 }
 
-/** @returns an error that shows all the failures, with the code and the advice of the most telling one. */
+/** Builds an error that lists all the failures, with the code and the advice of the most specific cause. */
 export function explainFailure(failures: readonly Failure[], options?: ErrorOptions): EnvironmentError {
   const details = failures.map(({ text }) => text).join("; ");
   const found = EXPLANATIONS.find(({ cause }) => failures.some((failure) => failure.cause === cause));
@@ -66,7 +66,7 @@ export function explainFailure(failures: readonly Failure[], options?: ErrorOpti
   });
 }
 
-/** Whether a member that other machines reach as a peer offers them no client URL. */
+/** Whether a member has a peer URL that other machines can reach, but only local client URLs. */
 export function hidesClientUrls({
   peerUrls,
   clientUrls,

@@ -8,10 +8,15 @@ export const JOIN_LOCK_KEY = "/_quorate/join/lock";
 export const JOIN_RECORD_KEY = "/_quorate/join/record";
 /** The IDs of the members that were removed on purpose, in hex, separated by spaces and oldest first. */
 export const LEFT_KEY = "/_quorate/left";
-/** The names of those members, percent-encoded and in the same form. They tell a repeated command from a typo. */
+/**
+ * The names of those members, percent-encoded and in the same format. With them, `quorate leave` can tell a repeated
+ * command from a typo.
+ */
 export const LEFT_NAMES_KEY = "/_quorate/left-names";
 
-/** Older IDs are forgotten, so such a member counts as replaced. */
+/**
+ * Older IDs are dropped from the list. Such a member then counts as replaced, and no longer as having left on purpose.
+ */
 const LEFT_MAX = 64;
 const STEPS = ["remove", "add", "promote", "done"] as const;
 
@@ -25,7 +30,7 @@ export interface JoinRecord {
   readonly voters: number;
 }
 
-/** @returns undefined for a malformed value, which the next step overwrites. */
+/** Parses the value of JOIN_RECORD_KEY. Returns undefined for a malformed value, which the next step overwrites. */
 export function parseJoinRecord(text: string): JoinRecord | undefined {
   const { step: given, name, peerUrls, voters } = parseJsonObject(text) ?? {};
   const step = STEPS.find((each) => each === given);

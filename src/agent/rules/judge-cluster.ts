@@ -1,4 +1,7 @@
-/** Says how a cluster is, from the answers of its machines. `quorate status` prints the result, and doctor adds to it. Pure. */
+/**
+ * Assesses a cluster's health from the status of its machines. `quorate status` prints the result, and doctor adds to
+ * it. Pure.
+ */
 import type { MachineSurvey } from "./machine-survey.ts";
 import { checkBackups } from "./status/check-backups.ts";
 import { checkCluster } from "./status/check-cluster.ts";
@@ -23,12 +26,15 @@ export interface ClusterVerdict {
   readonly rotation?: Rotation | undefined;
 }
 
-/** @param hints Empty if the discovery service was not asked. */
+/**
+ * Collects the rows and the findings of `quorate status`.
+ * @param hints Empty if the discovery service was not asked.
+ */
 export function judgeCluster(survey: MachineSurvey, hints: TokenHints): ClusterVerdict {
   const view = viewCluster(survey, hints);
   const { rotation, findings: mistakes } = judgeRotation(view, hints.secrets ?? []);
   const found = [
-    // A missing secret explains most other findings.
+    // These come first, because a missing secret explains most other findings.
     ...mistakes,
     ...checkCluster(view, hints),
     ...survey.machines.flatMap((machine) => checkMachine(machine, view)),

@@ -10,20 +10,21 @@ import type { ReportHint } from "./recovery-request.ts";
 import { isComplete, type RecoverySource } from "./recovery-source.ts";
 import { findSilentMembers, hasDisk, type SilentMember } from "./silent-members.ts";
 
-/** The fence forgets the earliest addresses of a cluster beyond this number. */
+/** A lineage keeps at most this many contacts for each replaced cluster. The earliest are dropped first. */
 const CONTACTS_MAX = 32;
 
 export interface KnownCluster extends ReplacedCluster {
   /**
-   * `live`: it may have served since the last recovery. `replaced`: an earlier recovery has dealt with it.
-   * `unborn`: its attempt has not committed, by the chosen machine's own word.
+   * `live`: it may have served since the last recovery.
+   * `replaced`: an earlier recovery has replaced it.
+   * `unborn`: the attempt that would create it has not committed, according to the chosen machine itself.
    */
   readonly state: "live" | "replaced" | "unborn";
   /** The newest comes first. */
   readonly sources: readonly RecoverySource[];
   /** The members of a live cluster that did not answer. */
   readonly silent: readonly SilentMember[];
-  /** The voters among those that could keep the cluster going, or recover it elsewhere. */
+  /** The silent voters that could keep the cluster going, or recover it elsewhere. */
   readonly decisive: readonly SilentMember[];
 }
 
@@ -39,14 +40,17 @@ interface Traces {
   readonly report: ReportHint | undefined;
 }
 
-/** Neither the survey nor the sources may have another cluster's backups. */
+/**
+ * Lists every cluster that a recovery must replace. The caller must first remove the backups of a foreign cluster from
+ * the survey and the sources.
+ */
 export function listKnownClusters(
   survey: MachineSurvey,
   sources: readonly RecoverySource[],
   report: ReportHint | undefined,
 ): readonly KnownCluster[] {
   const { machines } = survey;
-  // Data that was moved aside may be a foreign cluster's, so it does not introduce one.
+  // Ignore data that was moved aside, because it may belong to an unrelated cluster.
   const present = new Set(
     [
       ...machines.flatMap(({ data, lineage }) => [data, lineage]),
@@ -72,7 +76,7 @@ export function listOpenAttempts(machines: readonly AnsweringMachine[]): readonl
   return machines.flatMap(({ attempts }) => attempts).filter(({ id }) => !aborted.has(id));
 }
 
-/** Includes the damaged ones, because their names still prove that a cluster has served. */
+/** Lists all backups, including damaged ones, because their names still prove that a cluster has served. */
 function listBackups(machines: readonly AnsweringMachine[]): readonly ListedBackup[] {
   return machines.flatMap(({ backups }) => backups?.found ?? []);
 }
@@ -128,7 +132,10 @@ function findTraces(
   };
 }
 
-/** Without a majority's logs, nobody knows which list is the last one, so every list counts that may be newer. */
+/**
+ * Returns the member lists whose voters must be accounted for. Without a majority's logs, nobody knows which list is
+ * the latest, so this includes every list that may be newer.
+ */
 function listMemberLists(
   newest: DataStatus | undefined,
   isFinal: boolean,
@@ -143,7 +150,7 @@ function findNewestState(
   sources: readonly RecoverySource[],
   { disks, backups, lineages, attempts, ends }: Traces,
 ): Pick<KnownCluster, "generation" | "lastEntry" | "revision"> {
-  // A recovery's record beats a generation that a member has only read in a report.
+  // Prefer the generation that a recovery has recorded to one that a member has only read in a report.
   const recorded = [...ends, ...lineages, ...attempts];
   const witnesses = recorded.length > 0 ? recorded : [...disks, ...backups, ...sources];
   const states = [...ends, ...sources];
@@ -157,8 +164,10 @@ function findNewestState(
 }
 
 /**
- * Silent voters are harmless only if a majority records the attempt. Exactly half is not enough, because another operator
- * could recover the other half. A machine that has lost its disk does not count, because it has also forgotten attempts.
+ * Finds the silent members of one list, and the voters among them that the operator must declare gone. Silent voters
+ * are harmless only if a majority records the attempt. Exactly half is not enough, because another operator could
+ * recover the other half. A machine that has lost its disk does not count, because it has also forgotten earlier
+ * attempts.
  */
 function checkList(
   survey: MachineSurvey,
@@ -171,13 +180,17 @@ function checkList(
   const recording = voters.filter(
     ({ id }) => hasDisk(survey.machines, id) && !silent.some((each) => each.id === id),
   );
-  // Voters that have never started cannot be that other half, since their recovery would have to name this one.
+  // Half is enough if the silent voters have never started, because a recovery on their side would have to declare this
+  // half gone.
   const mayTie = silentVoters.every(({ name }) => name === "");
   const isSafe = mayTie ? recording.length >= voters.length / 2 : recording.length > voters.length / 2;
   return { silent, decisive: isSafe ? [] : silentVoters };
 }
 
-/** If the attempt has committed, its chosen machine is a majority by itself. */
+/**
+ * Returns an attempt's chosen machine as the only member of its cluster. If the attempt has committed, that machine is
+ * a majority by itself.
+ */
 function toFirstMember({ chosen }: OpenAttempt): ReportedMember {
   return { ...chosen, id: "0", clientUrls: [], isLearner: false };
 }

@@ -1,4 +1,7 @@
-/** The record of which clusters a recovered cluster has replaced. It is the fence that keeps their members down. Pure. */
+/**
+ * The record of which clusters a recovered cluster has replaced. Agents use it to fence the members of those clusters.
+ * Pure.
+ */
 
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Contact } from "./contact.ts";
@@ -6,7 +9,10 @@ import { comparePositions, type LogPosition } from "./log-position.ts";
 
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
 export const GENERATION_REVISIONS = 1e12;
-/** Revisions are exact up to generation 9,007. A report can be forged, so it must not be able to use them all up. */
+/**
+ * The highest generation that is accepted from a report. Revisions are safe integers only up to generation 9,007, and a
+ * forged report must not be able to use up that range.
+ */
 export const REPORTED_GENERATION_MAX = 4000;
 
 export interface Lineage {
@@ -55,11 +61,12 @@ export function isReplaced(lineage: Lineage | undefined, clusterId: string | und
 export function hasLostWrites(lineage: Lineage | undefined, { clusterId, contents }: DataPosition): boolean {
   const end = findReplaced(lineage, clusterId);
   if (end === undefined || end.isFinal || contents === undefined) return false;
-  // An election adds entries without a write, and a database that catches up with its log raises only the revision.
+  // Both must be higher. An election adds log entries without a write, and a database that catches up with its log
+  // raises only the revision.
   return contents.revision > end.revision && comparePositions(contents.lastEntry, end.lastEntry) > 0;
 }
 
-/** The generation whose range of revisions holds this one. */
+/** Returns the generation to which a revision belongs. */
 export function toGeneration(revision: number): number {
   return Math.max(1, Math.floor(revision / GENERATION_REVISIONS));
 }

@@ -1,4 +1,4 @@
-/** Judges from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
+/** Determines from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 import type { Survey } from "./survey.ts";
 import type { LearnerWatch } from "./turnover/watch-learner.ts";
 
@@ -23,7 +23,10 @@ export interface Observation extends TimedSurvey {
 /** A longer gap between two surveys restarts the observation, because the quorum may have been lost during it. */
 const GAP_MAX_MS = 30_000;
 
-/** @param previous Undefined at first, and after a survey that failed. */
+/**
+ * Adds each member's liveness to a survey.
+ * @param previous The last observation. Undefined at first, and after a survey that failed.
+ */
 export function observe(previous: Observation | undefined, survey: TimedSurvey): Observation {
   const recent =
     previous !== undefined && survey.endMs - previous.startMs <= GAP_MAX_MS ? previous : undefined;
@@ -49,14 +52,18 @@ function judge(id: bigint, before: Observation | undefined, now: Survey): Livene
     };
   const earlier = before?.liveness.get(id);
   const isComparable = before !== undefined && countingLeader(before) === leader;
-  // A member that was reached last time may have been paused until a moment ago, and that survey may be old.
+  // If the last survey reached the member, do not count the silence from then: that survey may be old, and the member
+  // may have been only paused until a moment ago.
   const wasReached = before?.answering.has(id) === true || before?.listening.has(id) === true;
   if (!isComparable || wasReached || earlier === undefined || changes.some((bytes) => bytes !== 0))
     return { type: "unknown", reason: "does not answer, and the observation has just begun" };
   return earlier.type === "silent" ? earlier : { type: "silent", sinceMs: before.endMs };
 }
 
-/** A leader hears from a majority. If its metrics do not show that, they are not the counters that we expect. */
+/**
+ * Returns the leader's ID, if exactly one member claims to lead and its metrics show traffic from a majority. A real
+ * leader hears from a majority, so otherwise these are not the counters that we expect.
+ */
 function countingLeader({ members, traffic }: Survey): bigint | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const [leader, rival] = [...traffic].filter(([, { isLeader }]) => isLeader);

@@ -13,10 +13,13 @@ import type { ProgramVersion } from "./turnover/check-version.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {
-  /** Random, and new for each process. It tells two addresses of one machine from two copies of one disk. */
+  /**
+   * A random ID that is new for each agent process. It distinguishes one machine with two addresses from two copies of
+   * one disk.
+   */
   readonly instance: string;
   readonly activity: Activity;
-  /** By the member's settings, whether or not it runs. */
+  /** The protection according to the member's settings, whether or not the member runs. */
   readonly protection?: Protection | undefined;
   /** Undefined if the machine has no data. */
   readonly data?: DataStatus | undefined;
@@ -51,7 +54,7 @@ export interface MachineStatus extends Contact {
   readonly declinesBackups?: boolean | undefined;
   /** The names of the backups that an unfinished restore needs. */
   readonly heldBackups?: readonly string[] | undefined;
-  /** Undefined unless backups are expected of this machine. `isBackupOverdue` judges it. */
+  /** Undefined unless this machine is expected to take backups. `isBackupOverdue` evaluates it. */
   readonly backup?: BackupStatus | undefined;
   /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */
   readonly managesSpace?: boolean | undefined;
@@ -75,7 +78,7 @@ export interface Activity {
   readonly reason?: string | undefined;
 }
 
-/** Something that does not work although the member may run. */
+/** A part of the agent that is failing, even though the member may be running. */
 export interface MachineFault extends Problem {
   readonly kind: "report" | "healing" | "backup" | "space" | "port";
   readonly code?: ErrorCode | undefined;
@@ -90,7 +93,7 @@ export interface StoredData {
   readonly memberId?: string | undefined;
   /** The members after every entry of the log, committed or not. Empty if they cannot be read. */
   readonly members: readonly ReportedMember[];
-  /** As of the last reading of the files. Undefined if they could not be read. */
+  /** The last write at the time when the files were last read. Undefined if they could not be read. */
   readonly lastWrite?: LastWrite | undefined;
   /** Only an inspection reads this, and only from intact data. */
   readonly contents?: DataContents | undefined;
@@ -139,7 +142,10 @@ export interface MemberStatus {
   readonly version?: string | undefined;
   /** The size of the database's file, which is what the quota limits. */
   readonly dbBytes?: number | undefined;
-  /** About the size that a defragmentation would leave. etcd lowers it only with the next writes after a compaction. */
+  /**
+   * Roughly the size that would remain after a defragmentation. After a compaction, etcd only lowers it with the next
+   * writes.
+   */
   readonly dbInUseBytes?: number | undefined;
   /** Absent if the member has no quota. */
   readonly quotaBytes?: number | undefined;
@@ -189,7 +195,9 @@ export interface ListedBackup {
   readonly bytes: number;
 }
 
-/** A member that follows a leader, or leads, was part of a quorum within the last two election timeouts. */
+/**
+ * Whether the member leads or follows a leader. If so, it was part of a quorum within the last two election timeouts.
+ */
 export function hasLeader(member: MemberStatus | undefined): boolean {
   return member?.role === "leader" || member?.role === "follower";
 }

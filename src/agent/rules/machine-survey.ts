@@ -18,11 +18,14 @@ export interface AnsweringMachine extends MachineStatus {
 }
 
 export interface ConnectionFailure {
-  /** `certificate` means that one side rejects the other's. `stranger` is another program, or another token's agent. */
+  /**
+   * `certificate` means that one side rejects the other's certificate. `stranger` means that another program, or the
+   * agent of another token, has responded.
+   */
   readonly type: "refused" | "timeout" | "certificate" | "stranger" | "error";
   /** A few words for a person, such as `connection refused`. */
   readonly text: string;
-  /** Set if the stranger seems to be an agent with another secret. */
+  /** Set if the program that responded seems to be an agent with another secret. */
   readonly isOtherToken?: true;
 }
 
@@ -32,7 +35,7 @@ export type PeerAnswer =
   | { readonly type: "listening" }
   | ConnectionFailure;
 
-/** Whether a member of this cluster may be running behind the answer. */
+/** Whether the response could come from a running member of this cluster. */
 export function mayBeMember(answer: PeerAnswer | undefined, clusterId: string): boolean {
   if (answer?.type === "member") return answer.clusterId === clusterId;
   return answer?.type === "listening" || answer?.type === "certificate";

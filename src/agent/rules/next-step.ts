@@ -1,4 +1,7 @@
-/** The table that maps a machine's disk, its token and its peers' answers to its next step. Start reading here. Pure. */
+/**
+ * The decision table that chooses a machine's next step from its disk, its token and its peers' responses. Start
+ * reading here. Pure.
+ */
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -11,7 +14,7 @@ import type { ReportHint } from "./recovery-request.ts";
 export interface Situation {
   readonly state: AgentState;
   readonly data: DataStatus | undefined;
-  /** The newest report. No row lets it stop or hold back a member with intact data. */
+  /** The newest report. It never stops a member with intact data, or keeps one from starting. */
   readonly report: ReportHint | undefined;
   /** The result of the last step. It is forgotten whenever the member stops. */
   readonly peers: PeersVerdict | undefined;
@@ -19,7 +22,7 @@ export interface Situation {
 
 export type PeersVerdict =
   | RestartDecision
-  /** This machine is no founder, or its cluster already runs. */
+  /** This machine is not a founder, or its cluster is already running. */
   | { readonly type: "founded" }
   /** This machine is a founder, or has been added as a learner. */
   | { readonly type: "new" | "existing"; readonly clusterId: string; readonly cluster: InitialCluster };
@@ -34,7 +37,7 @@ export type Step =
   /** Register as a founder, or wait for the cluster's first report. */
   | { readonly type: "bootstrap" }
   | { readonly type: "join"; readonly target: JoinTarget }
-  /** With `initial`, any data is moved aside first. */
+  /** Run the member. If `initial` is set, any existing data is moved aside first. */
   | { readonly type: "run"; readonly initial?: Extract<PeersVerdict, { cluster: InitialCluster }> }
   | { readonly type: "wait"; readonly reason: string }
   | ({ readonly type: "exit"; readonly code: ErrorCode } & Problem);
@@ -43,7 +46,7 @@ export interface JoinTarget extends ClusterMembers {
   readonly size: number;
 }
 
-/** The first row that matches decides. */
+/** Chooses the next step. The conditions are checked in order, and the first match decides. */
 export function chooseNextStep({ state, data, report, peers }: Situation): Step {
   const { lineage, attempts, founding } = state;
   if (founding === "install") return { type: "install" };
@@ -78,7 +81,7 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
   if (founding === "start" && data.state === "intact") return { type: "run" };
   if (peers?.type === "reject") return { ...peers, type: "exit" };
   if (peers?.type === "wait") return peers;
-  // The peers cannot tell that damaged data is that of a member which has left, but the agent remembers it.
+  // The peers cannot tell from damaged data that its member has left on purpose, but the agent remembers it.
   if (peers?.type === "rejoin" && data.state === "left")
     return { type: "exit", code: "member_removed", ...describeLeft(data.memberId) };
   if (peers?.type === "rejoin")
@@ -87,17 +90,21 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
       : { type: "join", target };
   if (peers?.type !== "start") return { type: "check" };
   if (data.state === "intact") return { type: "run" };
-  // The agent stays, because a recovery may need this data.
+  // Wait instead of exiting, because a recovery may need this data.
   return {
     type: "wait",
     reason: "this member was removed, and its cluster has no quorum or does not answer",
   };
 }
 
-/** A machine that has left exits only once the recovered cluster has a quorum, because its data may be the last that exists. */
+/**
+ * Chooses the step for a machine that has left a cluster which was recovered later. It exits only once the recovered
+ * cluster has a quorum, because its data may be the last copy.
+ */
 function stayOut({ memberId, damage }: DataStatus, peers: PeersVerdict | undefined): Step {
   if (peers === undefined) return { type: "check" };
-  // Without a quorum, the check tells damaged data to wait and all other data to start.
+  // Infer the quorum from the check's result. Without a quorum, that is `wait` for damaged data and `start` for all
+  // other data.
   const hasQuorum =
     peers.type === "reject" || peers.type === "rejoin" || (peers.type === "wait" && damage === undefined);
   if (hasQuorum) return { type: "exit", code: "member_removed", ...describeLeft(memberId) };
@@ -107,7 +114,10 @@ function stayOut({ memberId, damage }: DataStatus, peers: PeersVerdict | undefin
   };
 }
 
-/** The cluster for a machine without usable data. A later recovery may have happened without this machine. */
+/**
+ * Chooses the cluster that a machine without usable data joins. The report wins over the lineage if it shows a later
+ * recovery, which may have happened without this machine.
+ */
 export function chooseTarget(
   lineage: Lineage | undefined,
   report: ReportHint | undefined,
@@ -118,13 +128,15 @@ export function chooseTarget(
   return isLater && !isReplaced(lineage, report.clusterId) ? report : followLineage(lineage, report);
 }
 
-/** A report of the same cluster adds a later resize and later members. */
+/**
+ * Returns the lineage's cluster as the target. A report of the same cluster adds the current size and newer members.
+ */
 function followLineage({ clusterId, members, size }: Lineage, report: ReportHint | undefined): JoinTarget {
   if (report?.clusterId !== clusterId) return { clusterId, members, size };
   return { clusterId, members: [...members, ...report.members], size: report.size };
 }
 
-/** Whether the work on one step can go on although the table now gives the other. */
+/** Whether step `a` can keep running now that `chooseNextStep` returns `b`. */
 export function isSameStep(a: Step, b: Step): boolean {
   if (a.type !== "join" || b.type !== "join") return a.type === b.type;
   return a.target.clusterId === b.target.clusterId;

@@ -1,11 +1,11 @@
 /**
- * Reads from a member's `/metrics` its role, and how much it has heard from each peer. Pure.
- * See docs/internals/replacement.md for
- * why `etcd_network_active_peers` is not used. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
+ * Reads a member's role, and how much it has received from each peer, from its `/metrics`. Pure.
+ * docs/internals/replacement.md explains why `etcd_network_active_peers` is not used.
+ * Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 import type { MemberStatus } from "./machine-status.ts";
 
-/** A page has up to 200 KB and is read every few seconds, so it is searched only once. */
+/** Extracts all lines of interest in one pass, because a page has up to 200 KB and is read every few seconds. */
 const WANTED_LINES =
   /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent|round_trip_time_seconds_sum)).*/g;
 
@@ -18,7 +18,10 @@ export interface PeerTraffic {
   readonly roundTripSeconds?: ReadonlyMap<bigint, number> | undefined;
 }
 
-/** @returns undefined unless the text is the metrics of the member `id`. A load balancer may serve another member's. */
+/**
+ * Parses a member's `/metrics`. Returns undefined unless they belong to the member `id`, because a load balancer may
+ * serve another member's.
+ */
 export function parseMemberMetrics(page: string, id: bigint): MemberStatus | undefined {
   const metrics = `\n${page}`.match(WANTED_LINES)?.join("") ?? "";
   if (!(id.toString(16) in readSeries(metrics, "etcd_server_id", "server_id"))) return undefined;
@@ -41,7 +44,7 @@ export function parseMemberMetrics(page: string, id: bigint): MemberStatus | und
   };
 }
 
-/** @returns undefined if the status has no counters. */
+/** Extracts the traffic counters from a status. Returns undefined if it has none. */
 export function toPeerTraffic(status: MemberStatus | undefined): PeerTraffic | undefined {
   if (status?.traffic === undefined) return undefined;
   return {
@@ -61,7 +64,9 @@ function readGauge(metrics: string, name: string): number | undefined {
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** Leaves out the ID 0, under which etcd counts the heartbeats of all its streams. */
+/**
+ * Reads a metric's values by member ID. It skips the ID 0, under which etcd counts the heartbeats of all its streams.
+ */
 function readSeries(metrics: string, name: string, label: string): Record<string, number> {
   const lines = metrics.matchAll(
     new RegExp(`^${name}\\{${label}="([1-9a-f][\\da-f]{0,15})"\\} (\\S+)$`, "gm"),

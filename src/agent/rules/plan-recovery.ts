@@ -26,7 +26,10 @@ import {
 import { findShortage } from "./required-space.ts";
 import type { SilentMember } from "./silent-members.ts";
 
-/** Above the range that reports can claim, other machines are believed to be at most this many generations ahead. */
+/**
+ * Limits how far other machines can raise the generation above REPORTED_GENERATION_MAX, or above the chosen machine's
+ * own generation if that is higher.
+ */
 const GENERATIONS_AHEAD_MAX = 20;
 
 export interface RecoveryPlan {
@@ -42,7 +45,7 @@ export interface RecoveryPlan {
   readonly unconfirmed: readonly SilentMember[];
 }
 
-/** Each has a way out in its advice. */
+/** A reason why there is no plan. Its advice tells the operator how to proceed. */
 export type Obstacle = Problem &
   (
     | { readonly type: "no-answer" | "unknown-health" | "no-room" | "still-running" }
@@ -64,7 +67,10 @@ interface Facts {
 
 export type RecoveryDecision = Verdict & Facts;
 
-/** @param order Set when the chosen machine checks a plan that the operator has accepted. */
+/**
+ * Plans a recovery or a restore, or explains why there is no plan.
+ * @param order Set when the chosen machine checks a plan that the operator has accepted.
+ */
 export function planRecovery(
   survey: MachineSurvey,
   request: RecoveryRequest,
@@ -76,7 +82,7 @@ export function planRecovery(
   }));
   const stored = listDataSources(machines);
   const sources = [...stored, ...listBackupSources(machines)];
-  // Another cluster's backups are no part of this cluster's history, and that cluster must never be fenced.
+  // A foreign cluster's backups are not part of this cluster's history, and that cluster must never be fenced.
   const isForeign = request.origin?.keys !== undefined;
   const clusters = listKnownClusters(
     { ...survey, machines: isForeign ? machines.map((each) => ({ ...each, backups: undefined })) : machines },
@@ -105,7 +111,8 @@ function judge(
   const reportedId = request.report?.clusterId;
   const choice = chooseSource(request, { machines, clusters, sources, accepted: order?.source, reportedId });
   const chosen = choice.type === "source" ? choice.source : undefined;
-  // Only a new cluster thaws a machine whose attempt has lost its driver, even if the others still have a quorum.
+  // With an open attempt, plan a recovery even if the others still have a quorum. Only a new cluster can unfreeze a
+  // machine whose attempt has lost its driver.
   const mayBeHealthy = request.time === undefined && attempts.length === 0;
   const quorum = mayBeHealthy ? checkQuorum(machines, facts, request, chosen) : undefined;
   const stop = quorum ?? checkPeerPorts(clusters, request);
@@ -168,7 +175,10 @@ function checkQuorum(
   return describeConflict("the cluster has split, and only one side's data can be kept", choices, machines);
 }
 
-/** A majority that runs, but that its own agents cannot ask, may well be serving. */
+/**
+ * Blocks the recovery if a majority of the members is running but an agent cannot query its member, because the cluster
+ * may well be serving.
+ */
 function checkHealthIsKnown(machines: readonly AnsweringMachine[]): Obstacle | undefined {
   const running = machines.filter(({ member }) => member !== undefined);
   for (const { name, member, data } of running) {
@@ -220,7 +230,10 @@ function isLossless(
   return isComplete(source, own.sources) && !clusters.some((other) => other !== own && mayHaveWrites(other));
 }
 
-/** The command has just read the report, and the machine may not have heard of a resize yet. */
+/**
+ * Chooses the new cluster's size. A current report wins over the machine's own size, because the command has just read
+ * the report, whereas the machine may not have heard of a resize yet.
+ */
 function chooseSize(
   { clusterId, machine }: RecoverySource,
   { size, report }: RecoveryRequest,
@@ -234,7 +247,8 @@ function chooseGeneration(
   { clusters, sources }: Facts,
   { report }: RecoveryRequest,
 ): number {
-  // A damaged backup is no source, but its name still proves that clients have seen its revision.
+  // Include damaged backups. They cannot be restored, but their names still prove that clients have seen their
+  // revisions.
   const backups = machines.flatMap((machine) => machine.backups?.found ?? []);
   const known = [
     Math.min(report?.generation ?? 1, REPORTED_GENERATION_MAX),
@@ -245,7 +259,10 @@ function chooseGeneration(
   return Math.max(...new Set(known)) + 1;
 }
 
-/** Anybody with the secret can answer as a machine, and one such answer must not use up the generations of all later recoveries. */
+/**
+ * Returns the highest generation that the plan may use. Anybody with the secret can pose as a machine, and one forged
+ * response must not use up the generations of all later recoveries.
+ */
 function limitGeneration(chosen: RecoverySource, sources: readonly RecoverySource[]): number {
   const own = sources.filter(({ machine, data }) => machine === chosen.machine && data !== undefined);
   const proven = [chosen, ...own].map(({ revision }) => toGeneration(revision));

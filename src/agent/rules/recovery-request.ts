@@ -56,14 +56,14 @@ export interface RecoveryOrder {
   readonly machines: readonly (Contact & { readonly instance: string })[];
 }
 
-/** Two commands with the same text want the same data. */
+/** Formats the command line of a request. Two requests with the same text select the same data. */
 export function formatCommand({
   from,
   time,
   origin,
 }: Pick<RecoveryRequest, "from" | "time" | "origin">): string {
   if (time === undefined) return from === undefined ? "recover" : `recover --from ${from}`;
-  // The values are private, and this text is not.
+  // Leave out the values of these flags. They are private, and this text is not.
   const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
   const location = origin?.location === undefined ? "" : " --backup-from …";
   return `restore --time ${time === "latest" ? time : formatTime(time)}${cluster}${location}`;
@@ -74,7 +74,7 @@ export function formatExactCommand({ request, backupTime }: RecoveryOrder): stri
   return formatCommand({ ...request, time: backupTime ?? request.time });
 }
 
-/** As `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */
+/** Formats a time as `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */
 export function formatTime(time: number): string {
   return new Date(time).toISOString().replace(/\.\d+/, "");
 }

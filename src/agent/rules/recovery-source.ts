@@ -6,9 +6,14 @@ import type { SourceId } from "./recovery-request.ts";
 import { findShortage } from "./required-space.ts";
 import { listData } from "./silent-members.ts";
 
-/** A running leader's log cannot be read while it grows, but it has every acknowledged write. */
+/**
+ * A stand-in position for a running leader. Its log cannot be read while it grows, but it has every acknowledged write.
+ */
 const LEADER_LOG: LogPosition = { term: Number.MAX_SAFE_INTEGER, index: Number.MAX_SAFE_INTEGER };
-/** Nor can a follower's, so it counts as newer than every log that has stopped growing. */
+/**
+ * A stand-in position for a running follower, whose log cannot be read either. It ranks above every log that has
+ * stopped growing.
+ */
 const FOLLOWER_LOG: LogPosition = { ...LEADER_LOG, index: LEADER_LOG.index - 1 };
 
 /** Exactly one of `data` and `backup` is set. */
@@ -23,7 +28,10 @@ export interface RecoverySource {
   readonly bytes: number;
 }
 
-/** Includes the empty log of a member that has just joined, because it counts towards a majority of logs. */
+/**
+ * Lists the machines' data as sources. It includes the empty log of a member that has just joined, because that counts
+ * towards a majority of logs.
+ */
 export function listDataSources(machines: readonly AnsweringMachine[]): readonly RecoverySource[] {
   return machines.flatMap((machine) =>
     listData(machine).flatMap((data) => {
@@ -39,7 +47,9 @@ export function listDataSources(machines: readonly AnsweringMachine[]): readonly
   );
 }
 
-/** A backup in a shared location appears once for each machine that can fetch it. */
+/**
+ * Lists the intact backups as sources. A backup in a shared location appears once for each machine that can fetch it.
+ */
 export function listBackupSources(machines: readonly AnsweringMachine[]): readonly RecoverySource[] {
   const damaged = new Set(machines.flatMap(({ backups }) => backups?.damaged ?? []));
   return machines.flatMap((machine) =>
@@ -60,19 +70,20 @@ export function isComplete(source: RecoverySource, all: readonly RecoverySource[
     const copies = all.filter(({ data }) => data?.memberId === id);
     return copies.length > 0 && copies.every((copy) => !isNewer(copy, source));
   });
-  // A backup holds only committed entries. If it has more than a majority's logs, those disks have been rolled back.
+  // A backup holds only committed entries. So if a backup is ahead of a majority's logs, those disks must have been
+  // rolled back.
   const isRolledBack = all.some(
     ({ backup, lastEntry }) => backup !== undefined && lastEntry.index > source.lastEntry.index,
   );
   return source.lastEntry.index > 0 && !isRolledBack && compared.length > voters.length / 2;
 }
 
-/** Both must belong to one cluster. */
+/** Whether the log of `a` is more up to date than the log of `b`. Both must belong to the same cluster. */
 export function isNewer(a: RecoverySource, b: RecoverySource): boolean {
   return comparePositions(a.lastEntry, b.lastEntry) > 0;
 }
 
-/** Whether the data is that of a member which was removed, or has been moved aside. */
+/** Whether the data is no longer in use, because its member was removed or because it was moved aside. */
 export function isRetired({ data }: RecoverySource): boolean {
   return data !== undefined && (data.state !== "intact" || data.folder !== undefined);
 }

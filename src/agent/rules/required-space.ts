@@ -4,11 +4,12 @@ import type { MachineStatus } from "./machine-status.ts";
 /** A member keeps one log segment of 64 MB open, and a second one ready. */
 const LOG_BYTES = 128_000_000;
 /**
- * At most two copies of the database exist beside the original: the one to which the log is applied and its export, or
- * that export and the new database. The third allows for SQLite's own log, and for the two formats' different sizes.
+ * How many times the database's size must be free. At most two copies exist beside the original: first a working copy
+ * to which the log is applied and its export, and then that export and the new database. The third allows for SQLite's
+ * own log, and for the different sizes of the two formats.
  */
 const COPIES = 3;
-/** For a source whose size is unknown, such as a member that is down because its disk is full. */
+/** The minimum applies if the source's size is unknown, for example if the member is down because its disk is full. */
 const SPACE_BYTES_MIN = 1_000_000;
 
 export interface DiskSpace {

@@ -1,4 +1,7 @@
-/** Finds the members of a list for which no agent has answered. Silence is not death, so it also says which may still run. Pure. */
+/**
+ * Finds the members whose agents have not responded. A silent member is not necessarily dead, so it also says which
+ * ones may still be running. Pure.
+ */
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { listAgentAddresses } from "./contact.ts";
 import { sharesUrl } from "./decide-join.ts";
@@ -13,11 +16,11 @@ import {
 export interface SilentMember extends ReportedMember {
   /** The name, or else the ID. */
   readonly label: string;
-  /** Undefined if another machine's agent has answered at its address. */
+  /** Why its agent did not respond. Undefined if another machine's agent has responded at its address. */
   readonly agent: ConnectionFailure | undefined;
-  /** Undefined if another machine has its peer URL now. */
+  /** The result of probing its peer port. Undefined if another machine has its peer URL now. */
   readonly peer: PeerAnswer | undefined;
-  /** Whether its peer port answers. Such a member is never gone. */
+  /** Whether its peer port responds. Such a member can never be declared gone. */
   readonly mayRun: boolean;
 }
 
@@ -34,10 +37,10 @@ export function findSilentMembers(
     const mayRun = mayBeMember(peer, clusterId);
     const attempts = listAgentAddresses(member).map((address) => failures.get(address));
     const agent = attempts.includes(undefined) ? undefined : attempts[0];
-    // The disk that has answered is only a copy if the member still runs at its listed address.
+    // If the member still runs at its listed address, then a machine that has responded with its data only has a copy.
     const hasOriginal = mayRun && peer?.type === "member" && agent !== undefined;
     if (hasDisk(machines, member.id) && !hasOriginal) return [];
-    // The member's machine has answered, and says that it no longer has the data.
+    // A member is not silent if its machine has responded and no longer has the data.
     const isWiped = machines.some((each) => sharesUrl(each, member) && [each.name, ""].includes(member.name));
     return isWiped ? [] : [{ ...member, label: member.name || member.id, agent, peer, mayRun }];
   });
@@ -48,12 +51,12 @@ export function hasDisk(machines: readonly MachineStatus[], memberId: string): b
   return machines.some((machine) => listData(machine).some((data) => data.memberId === memberId));
 }
 
-/** The current data comes first. */
+/** Lists all of a machine's data: the current data first, and then the data that was moved aside. */
 export function listData({ data, aside }: MachineStatus): readonly DataStatus[] {
   return data === undefined ? aside : [data, ...aside];
 }
 
-/** Such as `agent: connection refused; peer port: answers`. */
+/** Returns a text such as `agent: connection refused; peer port: answers`. */
 export function describeSilence({ agent, peer, mayRun }: SilentMember): string {
   const other = "another machine answers";
   const describePeer = (): string => {

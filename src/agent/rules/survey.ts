@@ -5,7 +5,7 @@ import type { PeerTraffic } from "./peer-traffic.ts";
 import type { ClusterVersions } from "./turnover/check-version.ts";
 
 export interface Survey {
-  /** Numbers the connection that it was made through. Evidence from another connection does not count. */
+  /** The number of the connection that the survey used. Evidence from different connections is not compared. */
   readonly connection?: number;
   /** From a linearizable read, which also proves a quorum. */
   readonly members: readonly Member[];
@@ -14,25 +14,25 @@ export interface Survey {
   readonly answering: ReadonlySet<bigint>;
   /** The members that only accepted a connection, as a paused process does. */
   readonly listening: ReadonlySet<bigint>;
-  /** By the member that counted it. */
+  /** The traffic counters, by the ID of the member that reported them. */
   readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;
   readonly versions?: ClusterVersions;
-  /** Names an alarm that blocks writes, and the way out. */
+  /** Describes an alarm that blocks writes, and how to clear it. */
   readonly alarm?: string | undefined;
 }
 
 /** Only `survey` opens a connection. Every method throws EnvironmentError if a retry may help, and RefusedError otherwise. */
 export interface RunningCluster {
   survey(): Promise<Survey>;
-  /** @returns undefined if another machine holds the lock. */
+  /** Takes the cluster's lock. Returns undefined if another machine holds it. */
   tryLock(): Promise<JoinLock | undefined>;
   /** @throws EnvironmentError `unhealthy` if etcd's strict reconfiguration check rejects the member. */
   add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission>;
   remove(id: bigint, timeoutMs: number): Promise<void>;
   promote(id: bigint, timeoutMs: number): Promise<void>;
-  /** Whether a learner's keys are not confirmed by any voter that compares them. */
+  /** Whether the learner's key hash was compared with at least one voter's, and matched none of them. */
   differs(learner: Member, voters: readonly Member[]): Promise<boolean>;
 }
 

@@ -7,7 +7,7 @@ import type { StateStore } from "./state-store.ts";
 
 /** Beyond this number, the machine that was heard least recently is forgotten. */
 const ENTRIES_MAX = 64;
-/** A machine that runs calls more often than this. */
+/** How long a caller is remembered. A running agent calls more often than this. */
 const CALLER_TTL_MS = 45_000;
 
 export class AddressBook {
@@ -22,7 +22,10 @@ export class AddressBook {
     this.#token = token;
   }
 
-  /** Notes an agent's own word about its port. @param calledAtMs Set if it has called this machine, and not only answered. */
+  /**
+   * Records the port that an agent has reported for itself.
+   * @param calledAtMs Set if it has called this machine, as opposed to answering a call.
+   */
   add(contact: Contact, calledAtMs?: number): void {
     const earlier = this.#entries.find((entry) => sharesUrl(entry.contact, contact));
     const entry = {
@@ -39,7 +42,10 @@ export class AddressBook {
       .map(({ contact }) => contact);
   }
 
-  /** Fills in the port. The token comes last, because its messages can be old or forged. */
+  /**
+   * Returns the member with its agent's port, if that is known. The token is the last resort, because its messages can
+   * be outdated or forged.
+   */
   withPort<M extends Pick<Contact, "peerUrls">>(member: M): M & Pick<Contact, "agentPort"> {
     const { member: remembered, lineage } = this.#store.current;
     const hasPort = (each: Contact): boolean => each.agentPort !== undefined && sharesUrl(each, member);

@@ -1,4 +1,4 @@
-/** The state that the supervisor shares with the work that runs beside its member. */
+/** The state that the supervisor shares with the background tasks that run alongside its member. */
 
 import type { BackupPort, ScheduleOptions } from "../backup/backup-schedule.ts";
 import type { RetentionFacts } from "../backup/select-expired.ts";
@@ -24,7 +24,7 @@ export interface AgentContext {
   readonly token: TokenReader;
   readonly addresses: Pick<AddressBook, "withPort">;
   readonly backups: BackupKeeper;
-  /** For this machine's own member, it answers without the network. */
+  /** Queries the agent of a member. For this machine's own member, it does not use the network. */
   readonly askAgent: AskAgent;
   /** The lineage of the member's cluster, if a recovery has founded that cluster. */
   readonly lineage: () => Lineage | undefined;
@@ -32,18 +32,26 @@ export interface AgentContext {
   readonly generation: () => number | undefined;
   /** How many learners this machine has started in that cluster since it last had a vote. */
   readonly countUnpromoted: (clusterId: string | undefined) => number;
-  /** The other members' present peer URLs, once the cluster has called this machine and lists its member elsewhere. */
+  /**
+   * The other members' current peer URLs. Set once the cluster has called this machine and lists its member at another
+   * address.
+   */
   readonly introducedUrls: readonly string[] | undefined;
   /** The upkeep keeps this current for the machine's status. */
   alarms: MachineStatus["alarms"];
-  /** The upkeep sets this before it asks the other agents for the last time, so that two of them cannot both go ahead. */
+  /**
+   * The upkeep sets this before its last check of the other agents, so that two members cannot be defragmented at once.
+   */
   isDefragmenting: boolean;
   /** Set while this machine takes a snapshot and stores it. */
   isSavingBackup: boolean;
   /** The checks before a join keep this current, so that founders can compare their versions. */
   programVersion: MachineStatus["programVersion"];
   readonly getFault: (kind: MachineFault["kind"]) => MachineFault | undefined;
-  /** Shows a lasting failure in the machine's status, or clears it. One of the kind `report` is also announced. */
+  /**
+   * Shows a lasting failure in the machine's status, or clears it. A fault of the kind `report` is also announced at
+   * the discovery service.
+   */
   readonly setFault: (kind: MachineFault["kind"], fault: Omit<MachineFault, "kind"> | undefined) => void;
 }
 

@@ -28,7 +28,7 @@ import type { AgentContext } from "./agent-context.ts";
 import { MachineBackups } from "./machine-backups.ts";
 import { StateStore } from "./state-store.ts";
 
-/** Beyond this number, the backups that were found damaged first are offered again. */
+/** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
 const DAMAGED_MAX = 64;
 
 export class LocalMachine implements AgentContext {
@@ -63,7 +63,7 @@ export class LocalMachine implements AgentContext {
     this.store = new StateStore(machine);
     this.addresses = new AddressBook(machine, this.store, token);
     this.#signal = signal;
-    // An installation that was cut short leaves parts of two data directories.
+    // Do not read the data during an interrupted installation, which leaves parts of two data directories.
     if (this.store.current.founding !== "install") this.readData();
   }
 
@@ -101,7 +101,8 @@ export class LocalMachine implements AgentContext {
 
   readonly askAgent: AskAgent = (member) => {
     const memberId = formatId(member.id);
-    // While this machine's member is down, the same ID at another address is the original of a copied disk.
+    // Answer locally only while this machine's member runs. While it is down, this disk may be a copy, and a member
+    // with the same ID at another address would be the original.
     if (this.#process !== undefined && this.#identify()?.memberId === memberId) return this.readStatus();
     return this.askOtherAgent(member);
   };
@@ -120,7 +121,10 @@ export class LocalMachine implements AgentContext {
     return Promise.any(addresses.map(ask)).catch(() => undefined);
   };
 
-  /** Call it whenever the data has changed while no member runs. @throws the errors of `Disk`. */
+  /**
+   * Reads the data again. Call it whenever the data has changed while no member runs.
+   * @throws the errors of `Disk`.
+   */
   readData(): void {
     this.#stored = this.machine.disk.readData();
   }
@@ -132,7 +136,10 @@ export class LocalMachine implements AgentContext {
     if (this.#stored === before) this.#stored = found;
   }
 
-  /** Looks for writes that a recovery has missed. That costs nothing on a machine without such data. */
+  /**
+   * Inspects data that was moved aside or replaced, to find writes that a recovery has missed. This costs nothing on a
+   * machine without such data.
+   */
   async inspectOldData(): Promise<void> {
     this.#aside = await this.machine.disk.inspectAside(this.#signal);
     const { clusterId, contents, damage } = this.#stored ?? {};
@@ -154,7 +161,7 @@ export class LocalMachine implements AgentContext {
     this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
   }
 
-  /** Asks the member first. Callers that ask at the same time share the answer. */
+  /** Queries the member, and returns the machine's status. Concurrent callers share one query. */
   async readStatus(): Promise<MachineStatus> {
     this.#reading ??= this.#readMember().finally(() => (this.#reading = undefined));
     await this.#reading;
@@ -176,7 +183,7 @@ export class LocalMachine implements AgentContext {
     return { ...this.#describe(isCurrent ? found : this.#stored), member, backups };
   }
 
-  /** The files of a member that has a leader change too quickly to be read. */
+  /** Inspects the data unless the member has a leader, in which case its files change too quickly to be read. */
   async #inspectUnlessServing(): Promise<{
     member: MemberStatus | undefined;
     found?: StoredData | undefined;
@@ -211,13 +218,17 @@ export class LocalMachine implements AgentContext {
     const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
     this.#member = { ...status, cluster: status.cluster && { ...status.cluster, members } };
     if (stored?.clusterId === undefined || stored.memberId === undefined || members.length === 0) return;
-    // A member that is still replaying its log lists the members of an earlier time.
+    // Prefer the list of a member that has a leader. One that is still replaying its log lists the members of an
+    // earlier time.
     if (hasLeader(status) || stored.members.length === 0) this.#stored = { ...stored, members };
     const seen = { clusterId: stored.clusterId, memberId: stored.memberId, members };
     if (hasLeader(status)) this.store.remember((state) => rememberMember(state, seen, this.token.report));
   }
 
-  /** A new member creates its data some time after its start. */
+  /**
+   * Returns the stored data. A new member only creates its data some time after its start, so this keeps looking for
+   * the IDs until they exist.
+   */
   #identify(): StoredData | undefined {
     const { disk } = this.machine;
     if (this.#process === undefined || this.#stored !== undefined) return this.#stored;

@@ -1,4 +1,4 @@
-/** A machine's part in its cluster's backups: the schedule beside its member, and what the agent remembers about them. */
+/** Runs a machine's backup schedule while its member runs, and keeps the backup status in the agent's state. */
 import { RefusedError, toProblem } from "#lib/errors.ts";
 import { type BackupPort, BackupSchedule } from "../backup/backup-schedule.ts";
 import type { RetentionFacts } from "../backup/select-expired.ts";
@@ -22,14 +22,15 @@ export class MachineBackups implements BackupKeeper {
     this.#local = local;
   }
 
-  /** @param clusterId That of the machine's data. */
+  /** Returns the backup fields of the machine's status. @param clusterId The cluster of the machine's data. */
   describe(
     clusterId: string | undefined,
     now: number,
   ): Pick<MachineStatus, "backup" | "takesBackups" | "declinesBackups" | "heldBackups"> {
     const { machine, store } = this.#local;
     const { takesBackups, declinesBackups } = machine.policy;
-    // Losing `--backup-to` together with the cluster or the secret is still a loss.
+    // Without `--backup-to`, use the stored status even if it is for another cluster or secret. The machine must still
+    // report that its backups have stopped.
     const known = takesBackups ? this.#recall(clusterId) : store.current.backup;
     const heldBackups = listHeldBackups(store.current, now).map(({ name }) => name);
     return {
@@ -40,7 +41,10 @@ export class MachineBackups implements BackupKeeper {
     };
   }
 
-  /** Returns at once without `--backup-to`. Otherwise it runs until the signal aborts, and rejects with its reason. */
+  /**
+   * Runs the backup schedule until the signal aborts, and rejects with its reason. Without `--backup-to`, it returns at
+   * once.
+   */
   async run(
     port: BackupPort,
     { clusterId, intervalMs }: { readonly clusterId: string; readonly intervalMs: number },
@@ -59,7 +63,7 @@ export class MachineBackups implements BackupKeeper {
       );
       store.remember((state) => ({ ...state, backup: { clusterId, token: token.name, status } }));
     };
-    // The time runs even if the first listing never ends.
+    // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);
     const schedule = new BackupSchedule(port, {
       clusterId,
@@ -68,7 +72,7 @@ export class MachineBackups implements BackupKeeper {
       onLastBackup,
       onCurrent: () => setFault("backup", undefined),
       onFailure: (error) => {
-        // The member's stop is not a failed backup.
+        // A backup that ends because the member stops does not count as failed.
         signal.throwIfAborted();
         machine.logger.warn("the backup failed; the member keeps running, and quorate keeps trying", {
           error,
@@ -99,7 +103,10 @@ export class MachineBackups implements BackupKeeper {
     }
   }
 
-  /** Asks the other members as well, because at first only the chosen machine knows of a restore. */
+  /**
+   * Returns the facts that backup retention needs. It also asks the other members for their held backups, because at
+   * first only the chosen machine knows of a restore.
+   */
   async readRetentionFacts(): Promise<RetentionFacts> {
     const { askAgent, lineage, store, machine } = this.#local;
     const members = store.current.member?.members ?? [];

@@ -24,13 +24,19 @@ export class StateStore {
     return this.#current;
   }
 
-  /** For a promise to other machines, which must not be made unless it is durable. @throws as `change`, or as the disk. */
+  /**
+   * Applies a change only if it can be stored durably. Use this for promises to other machines, such as a freeze.
+   * @throws the errors of `change` or of the disk.
+   */
   update(change: Change): void {
     const next = change(this.#current);
     if (this.#write(next)) this.#publish(next);
   }
 
-  /** For what the machine has learnt. It holds while the process lives even if the disk is full, and a later call stores it. */
+  /**
+   * Applies a change even if it cannot be stored, for example on a full disk. The change then stays in memory, and a
+   * later call stores it. Use this for facts that the machine has learnt.
+   */
   remember(change: Change): void {
     const next = change(this.#current);
     const hasFailed = this.#stored === undefined;
@@ -44,7 +50,7 @@ export class StateStore {
     this.#publish(next);
   }
 
-  /** @returns whether there was anything to write. */
+  /** Writes the state if it differs from what is on the disk, and returns whether it did. */
   #write(next: AgentState): boolean {
     if (next === this.#current && this.#stored !== undefined) return false;
     const text = JSON.stringify(next);

@@ -6,7 +6,10 @@ const PATIENCE_MS = 300;
 /** With more silent agents than this, all are forgotten. */
 const SILENT_MAX = 64;
 
-/** @param ask Never rejects, and returns undefined for a silent agent. So does the result. */
+/**
+ * Wraps a query so that it waits only briefly for an agent that was silent last time.
+ * @param query Never rejects, and returns undefined for a silent agent. The returned function does the same.
+ */
 export function skipSilentAgents<M extends { readonly id: bigint }, A>(
   ask: (member: M) => Promise<A | undefined>,
   clock: JoinClock,

@@ -1,4 +1,7 @@
-/** Stops waiting for work that others share, and that goes on. @throws the signal's reason, or as `work`. */
+/**
+ * Waits for `work` until the signal aborts. It does not cancel the work, which other callers may share.
+ * @throws the signal's reason, or the error of `work`.
+ */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason as Error);

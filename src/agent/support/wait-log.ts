@@ -3,7 +3,10 @@
 import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 
-/** An unchanged reason is repeated ever less often, and a countdown ever more often, within these limits. */
+/**
+ * The limits of the pause between two identical log lines. The pause grows for an unchanged reason, and shrinks as a
+ * countdown nears its end.
+ */
 const COUNTDOWN_MS = { min: 10_000, max: 60_000 };
 const REPEAT_MS = { min: 30_000, max: 600_000 };
 
@@ -16,14 +19,18 @@ export interface JoinClock {
 
 export interface JoinLogger {
   info(msg: string, fields: Readonly<Record<string, unknown>>): void;
-  /** Gets every reason to wait, also one that is not logged again. */
+  /** Receives every reason to wait, including repeats that are not logged. */
   readonly onWait?: (reason: string) => void;
 }
 
 /** @param leftMs The time until the wait ends, if that is known. */
 export type WaitLog = (reason: string, leftMs?: number) => void;
 
-/** @param now Monotonic milliseconds. @param msg The log message, whose field `reason` changes. */
+/**
+ * Returns a function that logs a reason to wait, and suppresses frequent repeats.
+ * @param now Monotonic milliseconds.
+ * @param msg The log message. The reason goes into its `reason` field.
+ */
 export function waitLog(logger: JoinLogger, now: () => number, msg: string = MSG.waitingToJoin): WaitLog {
   let last = { key: "", sinceMs: 0, nextMs: 0 };
   return (reason, leftMs) => {

@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 
-/** Creating an abort reason captures a stack, which nobody reads. */
+/** One shared abort reason, because creating an error for each scope would capture a stack trace that nobody reads. */
 const ENDED = new Error("the work has ended");
 
 /**

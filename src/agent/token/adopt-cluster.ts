@@ -13,8 +13,9 @@ export interface Adoption extends Omit<TokenSettings, "size"> {
 }
 
 /**
- * Sends one report, which creates the token if it is unknown or deleted. Such a token never lets machines found a cluster.
- * @throws RefusedError other_cluster, or the errors of the reporter's parts.
+ * Sends one report, which creates the token if it is unknown or deleted. A token that is created in this way cannot
+ * found a cluster.
+ * @throws RefusedError other_cluster, or the errors of `token` and `readCluster`.
  */
 export function adoptCluster(
   { token, readCluster }: Pick<Reporter, "token" | "readCluster">,

@@ -1,4 +1,4 @@
-/** Keeps this machine's announcement at the discovery service true. */
+/** Keeps this machine's announcement at the discovery service up to date. */
 import { isExpected } from "#lib/errors.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
 import { reportedText } from "#wire/signed/parse-message.ts";
@@ -8,9 +8,9 @@ import { type Contact, toContact } from "../rules/contact.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
 import type { TokenReader } from "./token-reader.ts";
 
-/** One renewal may fail without the announcement expiring. */
+/** Renews early enough that one renewal can fail without the announcement expiring. */
 const RENEW_MS = 0.4 * ANNOUNCEMENT_TTL_MS;
-/** The pause before another kind of announcement, and before another reason or another try. */
+/** The minimum pause before an announcement of a different kind, and before a changed reason or a retry. */
 const PAUSE_MS = { kind: 1000, other: 10_000 };
 const RESOLVED: News = { kind: "resolved", reason: "" };
 
@@ -24,7 +24,10 @@ export class Announcer {
     this.#clock = clock;
   }
 
-  /** Compares with what the service shows, which also covers a lost registry and an earlier process's announcement. */
+  /**
+   * Posts, renews or withdraws the announcement. It compares with what the service shows, so it also repairs a lost
+   * registry and withdraws an earlier process's announcement.
+   */
   async update(self: Contact, news: News | undefined): Promise<void> {
     const { kind, reason: text } = news ?? RESOLVED;
     const reason = reportedText(text);
@@ -43,7 +46,7 @@ export class Announcer {
         reason,
       });
     } catch (error) {
-      // The join or the reports already log a service that fails.
+      // Ignore expected errors, because the join or the reporter already logs a failing service.
       if (!isExpected(error)) throw error;
     }
   }

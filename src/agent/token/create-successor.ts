@@ -8,13 +8,15 @@ import type { Reporter } from "./report-cluster.ts";
 export interface Predecessor {
   readonly token: string;
   readonly isAtSameService: boolean;
-  /** As much as is known of what the old token says about this cluster. */
+  /** The fields that are known from the old token's report of this cluster. */
   readonly known: { readonly [Field in keyof Report]?: Report[Field] | undefined };
 }
 
 /**
- * The token never lets machines found a cluster. It starts without health and backups, which the members report once they
- * have its secret. @param given Overrides the old settings. @throws the errors of `SignedToken`.
+ * Creates the new token, which cannot found a cluster. Its first report has no health and no backups. The members
+ * report those once they have the new secret.
+ * @param given Overrides the old token's settings.
+ * @throws the errors of `SignedToken`.
  */
 export async function createSuccessor(
   token: Reporter["token"],
@@ -33,7 +35,8 @@ export async function createSuccessor(
   await readIfKnown(token);
   token.checkClock();
   const time = Date.now();
-  // The old token may still own the domain. The reports name it all the same, so that `deletePredecessor` can claim it.
+  // Create the token without the domain, which the old token may still own. The reports name the domain anyway, so that
+  // `deletePredecessor` can claim it later.
   if (isAtSameService && domain !== undefined && domain === (known.domain ?? domain))
     await token.post({ purpose: "descriptor", ...settings, domain: undefined, time, foundUntil: 0 });
   const members = cluster.members.map((member) => ({

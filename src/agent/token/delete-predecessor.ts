@@ -4,7 +4,10 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { Reporter } from "./report-cluster.ts";
 
-/** It is safe to repeat. @returns the domain, if there is one. @throws the errors of `SignedToken`. */
+/**
+ * Deletes the previous token, and returns the domain if there is one. It is safe to repeat.
+ * @throws the errors of `SignedToken`.
+ */
 export async function deletePredecessor(
   token: Reporter["token"],
   previous: Reporter["token"],
@@ -24,7 +27,8 @@ export async function deletePredecessor(
       foundUntil: 0,
     });
   };
-  // The domain is still taken, but this finds a missing access key before the deletion leaves the domain without records.
+  // This first claim fails while the old token owns the domain. Its purpose is to detect a missing access key before
+  // the deletion leaves the domain without records.
   await claimDomain().catch(ignoreCodes("refused_by_service"));
   await deleteToken(previous).catch(ignoreCodes("token_unknown", "token_retired"));
   await claimDomain();

@@ -2,7 +2,7 @@
 import { shellQuoted } from "#lib/shell-quoted.ts";
 import type { TokenSettings } from "#wire/signed/messages.ts";
 
-/** @returns one element for each setting that has a value, such as `--label team-a`. */
+/** Returns one flag for each setting that has a value, such as `--label team-a`. */
 export function formatSettings({
   label,
   domain,

@@ -8,7 +8,10 @@ import { HttpClient } from "#wire/client/http-client.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { TokenSettings } from "../member/agent-settings.ts";
 
-/** Sends nothing yet. @throws RefusedError bad_secret, token_url, discovery_proxy; EnvironmentError file_unreadable. */
+/**
+ * Creates the token's client, but does not connect yet.
+ * @throws RefusedError bad_secret, token_url, discovery_proxy; EnvironmentError file_unreadable.
+ */
 export function openToken(settings: TokenSettings, signal: AbortSignal): SignedToken {
   const { url: pageUrl, key } = readToken(settings);
   const url = parseTokenUrl(pageUrl);
@@ -24,7 +27,7 @@ export function readTokenKey(settings: TokenSettings): TokenKey {
   return readToken(settings).key;
 }
 
-/** @returns undefined if the join URL is damaged or unreadable. */
+/** Returns the token's key, or undefined if the join URL is damaged or unreadable. */
 export function findTokenKey(settings: TokenSettings): TokenKey | undefined {
   try {
     return readTokenKey(settings);
@@ -34,7 +37,7 @@ export function findTokenKey(settings: TokenSettings): TokenKey | undefined {
   }
 }
 
-/** @returns the settings for the token whose secret is being replaced, if there is one. It may be at another service. */
+/** Returns the settings for the token whose secret is being replaced, if there is one. It may be at another service. */
 export function toPreviousSettings({
   previousJoinUrl,
   previousName,
@@ -43,7 +46,10 @@ export function toPreviousSettings({
   return previousName === undefined ? undefined : { ...shared, joinUrl: previousJoinUrl, name: previousName };
 }
 
-/** A file that was unusable at the start is read at every call, so that it can be corrected. */
+/**
+ * Parses the join URL. If its file was unusable at the start, every call reads it again, so that the operator can
+ * correct it without a restart.
+ */
 function readToken({ joinUrl, previousJoinUrl, secretFile, name }: TokenSettings): {
   url: string;
   key: TokenKey;

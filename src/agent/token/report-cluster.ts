@@ -15,10 +15,10 @@ export interface Reporter {
   readonly token: Pick<TokenPort, "key" | "read" | "post" | "checkClock"> & {
     readonly retryAfterMs?: number;
   };
-  /** Calls `readCluster` for one member, always the same. */
+  /** Reads the cluster's members, always through the same member. */
   readonly readCluster: () => Promise<ClusterView>;
   readonly memory: ReportMemory;
-  /** Without it, a report repeats the last health, with its old time. */
+  /** If this is omitted, a report repeats the last health, with its old time. */
   readonly watch?: HealthSource;
   /** Returns the lineage with which a recovered cluster takes over the token. */
   readonly lineage?: () => Lineage | undefined;
@@ -34,10 +34,10 @@ interface HealthSource {
 }
 
 /**
- * Reads the token and then the members, so that a report with an outdated list loses against the newer one. It creates
- * a token that the service has lost, but not one that was deleted.
- * @param maySend With false, it only finds out whether a report is `needed` for a change, or only `due`. A takeover
- *   is sent in any case.
+ * Sends a report if one is needed. It reads the token before the members, so that a report with an outdated member list
+ * loses against a newer one. It creates the token again if the service has lost it, but not if it was deleted.
+ * @param maySend If false, it only finds out whether a report is `needed` because of a change, or just `due`. A
+ * takeover is sent in any case.
  * @throws RefusedError other_cluster if the token follows another cluster, or the errors of the reporter's parts.
  */
 export function reportCluster(
@@ -69,7 +69,8 @@ export function reportCluster(
       );
     const next = { ...nextReport(cluster, memory.report, state?.report, state?.descriptor), ...takeover };
     const isShown = isCurrent(state?.report, next);
-    // The members that this machine remembers may be outdated, so they must not replace others.
+    // Without a quorum, this machine only has the members that it remembers. They may be outdated, so they must not
+    // replace a different list at the service.
     if (cluster.isOutage && !isShown)
       throw new EnvironmentError("cluster_unavailable", "the members cannot be read without a quorum");
     await watch?.observe(cluster, next);
@@ -83,7 +84,10 @@ export function reportCluster(
   });
 }
 
-/** The service takes a token's settings only when it creates the token, so the command must repeat them. */
+/**
+ * Advises how to create a lost token again. The command includes the token's settings, because the service only accepts
+ * them when it creates the token.
+ */
 function explainLoss(cause: unknown, settings: TokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
   const flags = ["--access-key-file FILE", ...formatSettings(settings)].join(" ");

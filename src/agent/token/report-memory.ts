@@ -10,7 +10,10 @@ import type { Report } from "#wire/signed/messages.ts";
 
 export interface ReportMemory {
   readonly report: Verified<Report> | undefined;
-  /** Whether the token was last seen deleted. The service forgets a deletion in time, and must not get the token back then. */
+  /**
+   * Whether the token was deleted when it was last seen. The service eventually forgets a deletion, and the members
+   * must not create the token again when it does.
+   */
   readonly isDeleted: boolean;
   /** Keeps what the service has shown, unless the kept report is newer. */
   keep(shown: Verified<Report> | "deleted" | undefined): void;
@@ -21,11 +24,12 @@ export const REPORT_FILE = "quorate-report.json";
 const PREVIOUS_REPORT_FILE = "previous-report.json";
 
 /**
- * Ignores a file that is damaged or belongs to another token.
- * @param directory The agent's folder, which is created when needed. Without one, nothing is stored.
- * @param options A read-only memory loads the file but never writes it, as a dry run requires. The previous
- *   token, whose secret is being replaced, has a file of its own.
- * @returns a memory whose `keep` throws EnvironmentError disk_error, but still keeps the report while the process lives.
+ * Loads the stored report. It ignores a file that is damaged or belongs to another token.
+ * @param directory The agent's folder, which is created when needed. If it is omitted, nothing is stored.
+ * @param options A read-only memory loads the file but never writes it, as a dry run requires. The previous token,
+ * whose secret is being replaced, has a file of its own.
+ * @returns a memory whose `keep` may throw EnvironmentError disk_error, but then still keeps the report in this
+ * process.
  */
 export function reportMemory(
   token: string,
@@ -35,7 +39,8 @@ export function reportMemory(
   const names = [REPORT_FILE, PREVIOUS_REPORT_FILE];
   const files = directory === undefined ? [] : names.map((name) => join(directory, name));
   const file = files[isPrevious ? 1 : 0];
-  // The token may have had the other role at the last start.
+  // Read both files, because the current token may have been the previous one at the last start, or the other way
+  // round.
   const stored = (isPrevious ? files.toReversed() : files).flatMap((each) => load(token, each) ?? []);
   const newest = trustedReport(stored[0]?.report, stored[1]?.report);
   let kept = stored.find(({ report }) => report === newest) ?? { report: undefined, isDeleted: false };

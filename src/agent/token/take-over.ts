@@ -1,11 +1,12 @@
-/** Decides whether a recovered cluster moves the token to itself. Pure. */
+/** Decides whether a recovered cluster takes over the token. Pure. */
 import { REPLACED_MAX, type Report } from "#wire/signed/messages.ts";
 import { isReplaced, type Lineage } from "../rules/lineage.ts";
 
 /**
- * Two clusters cannot take turns, because the winner's report has at least the loser's generation or names it as replaced.
+ * Returns the fields of the cluster's first report, or undefined if it already has the token or must leave it alone.
+ * Two clusters cannot keep taking the token from each other, because the winner's report has at least the loser's
+ * generation or names the loser as replaced.
  * @param last The newest report that this machine knows, even if the service has lost it.
- * @returns the fields of the cluster's first report, or undefined if it has the token already or must leave it alone.
  */
 export function takeOver(
   clusterId: string,

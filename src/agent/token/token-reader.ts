@@ -21,7 +21,10 @@ export class TokenReader implements TokenPort {
   /** The token. With a damaged join URL it is the one that the machine remembers, or else empty. */
   readonly name: string;
   readonly memory: ReportMemory;
-  /** The token whose secret is being replaced. It gets reports, but no decision rests on it, as its secret may have leaked. */
+  /**
+   * The token whose secret is being replaced. It still gets reports, but no decision is based on it, because its secret
+   * may have leaked.
+   */
   readonly previous: TokenReader | undefined;
   /** Called after each response. */
   onChange: () => void = () => undefined;
@@ -32,7 +35,10 @@ export class TokenReader implements TokenPort {
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #shown: VerifiedState | undefined;
 
-  /** @param open Called until it succeeds, because a member starts even with a wrong secret, which may be corrected later. */
+  /**
+   * @param open Called on each use until it succeeds, because a member starts even with a wrong secret, which may be
+   * corrected later.
+   */
   constructor(
     name: string,
     open: () => TokenPort,
@@ -73,12 +79,15 @@ export class TokenReader implements TokenPort {
     return Math.min(this.#opened?.retryAfterMs ?? 0, PAUSE_MS_MAX);
   }
 
-  /** Whether the member's last start had a token in common with this one, so that the state is about the same cluster. */
+  /**
+   * Whether the current or the previous token was also used at the member's last start. If so, the stored state is
+   * about the same cluster.
+   */
   continues(state: Pick<AgentState, "token" | "previousToken">): boolean {
     return [state.token, state.previousToken].includes(this.name) || this.previous?.continues(state) === true;
   }
 
-  /** Callers that read at the same time share one request. */
+  /** Reads the token. Concurrent callers share one request. */
   read(): Promise<VerifiedState> {
     this.#reading ??= this.#request(() => this.#token.read()).finally(() => (this.#reading = undefined));
     return this.#reading;
@@ -114,7 +123,7 @@ export class TokenReader implements TokenPort {
     try {
       this.memory.keep(state.report);
     } catch (error) {
-      // The report stays in memory, and a machine with a full disk must still be able to report.
+      // Ignore a disk error: the report stays in memory, and a machine with a full disk must still be able to report.
       if (!hasCode(error, "disk_error")) throw error;
     }
     this.onChange();

@@ -1,4 +1,7 @@
-/** Takes a newcomer's first steps from a running member, so that wrong settings show long before a member dies. */
+/**
+ * Performs a newcomer's first steps on a machine that is already a member, to reveal wrong settings long before a
+ * member dies.
+ */
 import { EnvironmentError } from "#lib/errors.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { clusterAccess } from "../member/cluster-access.ts";
@@ -8,7 +11,10 @@ import type { AskAgent, ClusterLocation } from "../ports/network.ts";
 import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/explain-failure.ts";
 import { closing } from "../support/closing.ts";
 
-/** Changes nothing. @throws the EnvironmentError or RefusedError that would stop a newcomer. */
+/**
+ * Checks that a new machine with these settings could replace a member. It changes nothing.
+ * @throws the EnvironmentError or RefusedError that would stop a newcomer.
+ */
 export async function checkHealing(
   { member, credentials }: AgentSettings,
   askAgent: AskAgent,

@@ -18,7 +18,7 @@ type KeepBackingUp = (
   signal: AbortSignal,
 ) => Promise<void>;
 
-/** The result can be called once for each start of the member. */
+/** Returns the function that the supervisor calls once for each start of the member. */
 export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBackingUp): Upkeep {
   return (context, signal) => {
     setMaxListeners(0, signal);
@@ -34,7 +34,10 @@ export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBacking
   };
 }
 
-/** Keeps one connection, until a call fails or the signal aborts. */
+/**
+ * Returns a function that reads the cluster from the local member. It reuses one connection until a call fails or the
+ * signal aborts.
+ */
 function createClusterReader(settings: AgentSettings, signal: AbortSignal): UpkeepPorts["readCluster"] {
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
@@ -52,7 +55,8 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
       throw error;
     }
   };
-  // Two tokens' reporters take turns. They cannot share an answer, because each needs one that is newer than its token's.
+  // The reporters for the current and the previous token read one after the other. They cannot share a result, because
+  // each needs one that was read after its token.
   let last: Promise<unknown> = Promise.resolve();
   return (identity) => {
     const view = last.then(() => read(identity));

@@ -19,8 +19,8 @@ const CHECK_MS = 6000;
 /** A member without a quorum waits this long, so that an election ends, or a majority elsewhere reports first. */
 const OUTAGE_MS = 14_000;
 /**
- * A member may report this many changes of health at once, which covers two rolling restarts of seven members. It regains
- * one every REFILL_MS. The last four are for bad news.
+ * The rate limit for reports of health changes. A member may send this many in a row, which covers two rolling restarts
+ * of seven members, and regains one every REFILL_MS. The last four are reserved for bad news.
  */
 const BURST = { bad: 44, other: 40 };
 const REFILL_MS = REPORT_INTERVAL_MS / 2;
@@ -29,7 +29,10 @@ const REFILL_MS = REPORT_INTERVAL_MS / 2;
 const PROBLEM_LENGTH_MAX = 110;
 
 export interface MemberCheck extends Omit<MemberHealth, "state"> {
-  /** The first three come from its agent. Without that, `answers` and `down` say whether its peer port answers. */
+  /**
+   * The first three values come from the member's agent. If the agent cannot tell, `answers` and `down` say whether the
+   * peer port responds.
+   */
   readonly result: "has-leader" | "no-leader" | "starting" | "answers" | "down";
   readonly agentPort?: number | undefined;
   readonly backups?: MemberBackups | undefined;
@@ -58,7 +61,10 @@ export class HealthWatch {
     | undefined;
   /** The result of the last `observe`, if this member watches the others. */
   #health: Health | undefined;
-  /** A member without a quorum that does not watch has nothing to say, not even about its port. */
+  /**
+   * Set while this member has no quorum and does not watch the others. It then reports nothing, not even a change of
+   * its port.
+   */
   #isMuted = false;
   #quorumAt = 0;
   #busyUntil = 0;
@@ -67,12 +73,15 @@ export class HealthWatch {
     this.#port = port;
   }
 
-  /** @param now The reporter's own time, in milliseconds since its start. */
+  /** Sets the current time. @param now The reporter's own time, in milliseconds since its start. */
   advance(now: number): void {
     this.#now = now;
   }
 
-  /** The leader watches the members. So does the author of the last check, because the leader may have no reporter. */
+  /**
+   * Checks the members' health if that is this member's job. The leader does it, and so does the author of the last
+   * health report, because the leader may have no reporter.
+   */
   async observe(view: ClusterView, last: Findings | undefined): Promise<void> {
     const { id } = this.#port;
     const { health } = last ?? {};
@@ -86,14 +95,18 @@ export class HealthWatch {
     this.#isMuted = view.isOutage === true && !watches;
   }
 
-  /** @returns a view with the members of the last report, if this member has lasting evidence that there is no quorum. */
+  /**
+   * Returns an outage view with the members of the last report, if this member has lasting evidence that there is no
+   * quorum.
+   */
   async outage({ members }: Pick<ReportContent, "members">): Promise<ClusterView | undefined> {
     if (this.#now - this.#quorumAt < OUTAGE_MS) return undefined;
     const { id, clusterId } = this.#port;
     const { seen } = await this.#checkMembers(members, CHECK_MS);
     const own = seen.find((each) => each.id === id);
     if (seen.some(({ result }) => result === "has-leader")) return undefined;
-    // A member that is still starting cannot tell, so the members without an agent must be too few for a quorum.
+    // A member that is still starting cannot tell whether there is a leader. It may only report an outage if the
+    // members whose role is unknown are too few to form a quorum.
     const unknown = members.filter((member) =>
       seen.some((each) => each.id === member.id && each.result === "answers"),
     );
@@ -103,7 +116,7 @@ export class HealthWatch {
       : undefined;
   }
 
-  /** Whether this member knows something that matters and that `last` lacks, and may still report it. */
+  /** Whether this member knows of an important change that `last` lacks, and the rate limit allows a report. */
   hasNews(last: Findings): boolean {
     if (this.#isMuted) return false;
     const own = {
@@ -123,15 +136,16 @@ export class HealthWatch {
     return hasChanged && used <= BURST.other;
   }
 
-  /** Call this after a report that `hasNews` has caused. */
+  /** Counts one report against the rate limit. Call it after a report that `hasNews` has caused. */
   spend(): void {
     this.#busyUntil = Math.max(this.#now, this.#busyUntil) + REFILL_MS;
   }
 
-  /** Returns the fields of a report, from a check that has just been made. */
+  /** Makes a fresh check, and returns the health fields of a report. */
   async findings(view: ClusterView, last: Findings): Promise<Findings> {
     this.#health = await this.#check(view, last, 1);
-    // Alarms need a quorum to change, and the last report may be the only record of them.
+    // During an outage, repeat the last report's alarms. They cannot change without a quorum, and that report may be
+    // the only record of them.
     const alarms = view.isOutage ? (last.health?.alarms ?? []) : this.#health.alarms;
     return {
       members: this.#addPorts(last.members),
@@ -148,7 +162,10 @@ export class HealthWatch {
     return summarizeBackups(members, { secretId, lastBackup }, date());
   }
 
-  /** Changes a port only on its agent's fresh word, so that reporters with different routes do not undo each other. */
+  /**
+   * Adds the agents' ports. A port only changes when its own agent has just reported it, so that reporters with
+   * different routes do not undo each other's changes.
+   */
   #addPorts(members: readonly ReportedMember[]): readonly ReportedMember[] {
     if (this.#health?.hasQuorum === false) return members;
     const checks = this.#health === undefined ? [] : (this.#last?.seen ?? []);
@@ -212,7 +229,7 @@ function summarizeFault({ problem, advice }: Problem): string {
   );
 }
 
-/** Leaves out sizes and times, which change all the time. */
+/** Lists a report's problems for comparison. It leaves out sizes and times, which change constantly. */
 function listTroubles({ health }: Findings): readonly string[] {
   const { hasQuorum = true, members = [], alarms = [], healingFault, backupFault } = health ?? {};
   return [

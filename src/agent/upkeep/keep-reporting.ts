@@ -12,16 +12,22 @@ import type { HealthWatch } from "./health-watch.ts";
 const LOOK_MS = 2000;
 /** How often the token is read while nothing changes. */
 const CHECK_MS = 20_000;
-/** How long a follower leaves a report to the leader, which may run without a reporter. Also the delay of a retry. */
+/**
+ * How long a follower waits for the leader to send a report, before it sends one itself. The leader may be running
+ * without a reporter. This is also the delay of a retry.
+ */
 const GRACE_MS = 6000;
-/** How long a follower leaves a regular report to the leader, which first has to read the token. */
+/**
+ * The same wait for a regular report. It is longer, because the leader first has to read the token to see that one is
+ * due.
+ */
 const DUE_GRACE_MS = 2 * CHECK_MS;
 /** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
 const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
 const PATIENCE_MS = 10_000;
 
-/** Gets a lasting failure each time that it occurs, and undefined after a success. */
+/** Receives a lasting failure each time that it occurs, and undefined after a success. */
 export type FaultListener = (fault: Omit<MachineFault, "kind"> | undefined) => void;
 
 /** Runs until `sleep` rejects. It counts time only in sleeps, so a faster `sleep` shortens every interval. */

@@ -28,7 +28,7 @@ export class MemberChecker {
     this.#network = machine.openMembers(askAgent, signal);
   }
 
-  /** @throws the signal's reason. */
+  /** Checks all members in parallel. @throws the signal's reason. */
   async check(members: readonly ReportedMember[]): Promise<readonly MemberCheck[]> {
     const checks = await Promise.all(
       members.map(async (member) => {
@@ -38,7 +38,7 @@ export class MemberChecker {
         return this.#checkOne(member);
       }),
     );
-    // The requests of a member that stops fail, which says nothing about the others.
+    // Discard the results if this member is stopping. Its requests fail then, which says nothing about the others.
     this.#signal.throwIfAborted();
     this.#last = new Map(checks.map((check) => [check.id, check]));
     return checks;

@@ -14,7 +14,7 @@ const CALL_TIMEOUT_MS = 10_000;
 /** For the calls that go through the whole database. */
 const REWRITE_TIMEOUT_MS = 3_600_000;
 
-/** Sends nothing yet. */
+/** Returns a client, but does not connect yet. */
 export function openMaintenance(
   settings: AgentSettings,
   identity: MemberIdentity,
@@ -45,7 +45,7 @@ export function openMaintenance(
   };
 }
 
-/** etcd's own compactor, or an application, may have been first. */
+/** Ignores an already compacted revision, because etcd's own compactor or an application may have got there first. */
 function ignoreCompacted(error: unknown): void {
   if (!(error instanceof EtcdError && error.is("compacted"))) throw error;
 }

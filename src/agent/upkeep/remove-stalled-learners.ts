@@ -1,4 +1,4 @@
-/** Lets the leader's agent free the place of a learner that makes no progress, even if no other machine is waiting for it. */
+/** Lets the leader's agent remove a learner that makes no progress, even if no other machine is waiting to join. */
 import { EnvironmentError } from "#lib/errors.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -9,7 +9,10 @@ import { closing } from "../support/closing.ts";
 
 const POLL_MS = 5000;
 
-/** Asks only its own member until that leads and lists a learner. @throws RefusedError, or the signal's reason. */
+/**
+ * Runs until the signal aborts. It only polls its own member until that member is the leader and lists a learner.
+ * @throws RefusedError, or the signal's reason.
+ */
 export async function removeStalledLearners(
   context: AgentContext,
   { clusterId, memberId }: MemberIdentity,
@@ -18,7 +21,7 @@ export async function removeStalledLearners(
   const { machine, askAgent } = context;
   const clock = machine.clock(signal);
   const probe = createLearnerProbe(context, formatId(clusterId), signal);
-  /** @returns the peer URLs of all members, if there is a learner to watch. */
+  /** Waits for the next poll. Returns all members' peer URLs if this member leads and there is a learner to watch. */
   const awaitTurn = async (): Promise<readonly string[] | undefined> => {
     await clock.sleep(POLL_MS);
     const status = await askAgent({ id: memberId, peerUrls: machine.contact.peerUrls });

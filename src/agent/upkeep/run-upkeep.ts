@@ -1,6 +1,6 @@
 /**
- * The work beside a running member: its promotion, its space, and the cluster's reports and backups. All time and I/O come from
- * the context and the ports, so the simulator runs this code as it is.
+ * The background tasks of a running member: its promotion, its database space, and the cluster's reports and backups.
+ * All time and I/O come from the context and the ports, so the simulator runs this code unchanged.
  */
 import type { ClusterView } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
@@ -36,7 +36,7 @@ const NO_MEMBER_LIST: Problem = {
   advice: "check the member's log, and that its peer certificate is valid for this machine's address",
 };
 
-/** Each call ends when the upkeep's signal aborts. One that throws is repeated. */
+/** Each call ends when the upkeep's signal aborts. A call that throws is retried. */
 export interface UpkeepPorts {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
   readCluster(identity: MemberIdentity): Promise<ClusterView>;
@@ -46,7 +46,7 @@ export interface UpkeepPorts {
   checkHealing(location: ClusterLocation): Promise<void>;
   backUp(identity: MemberIdentity): Promise<void>;
   openMaintenance(identity: MemberIdentity): Maintenance;
-  /** From 0 up to 1. */
+  /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
 }
 
@@ -90,7 +90,8 @@ class UpkeepRun {
     await this.#retry("check whether this member votes", async () => {
       const started = await this.#awaitStart();
       const { identity, location } = started;
-      // A request to the service outlives the signal, and a slow service must not delay the member's stop.
+      // Do not await the reporters. A request to the service outlives the signal, and a slow service must not delay the
+      // member's stop.
       void this.#retry(
         "report the members to the discovery service",
         () =>
@@ -143,7 +144,7 @@ class UpkeepRun {
     }
   }
 
-  /** Only the first call starts the update. */
+  /** Starts the update of the peer URLs. Later calls return the same promise. */
   #updatePeerUrls({ location, own }: ListedMember): Promise<void> {
     this.#urlUpdate ??= this.#retry("update this member's peer URLs", () =>
       this.#ports.updatePeerUrls(location, own),
@@ -151,7 +152,10 @@ class UpkeepRun {
     return this.#urlUpdate;
   }
 
-  /** Asks this machine's own member, so that a promotion does not depend on the discovery service. */
+  /**
+   * Waits until the member has started. It asks this machine's own member, so that a promotion does not depend on the
+   * discovery service.
+   */
   async #awaitStart(): Promise<ListedMember> {
     const { now, sleep } = this.#clock;
     const wait = waitLog(this.#context.machine.logger, now, "waiting for this member to start");
@@ -162,7 +166,7 @@ class UpkeepRun {
       const isQuiet = now() < quietUntilMs;
       if (!isQuiet) this.#onReportFault(fault);
       if (listed !== undefined && hasStarted) return listed;
-      // A member that has moved before its first quorum may never hear from the leader until its URLs are updated.
+      // Update the URLs now: a member that has moved before its first quorum may not hear from the leader until then.
       if (listed !== undefined && hasMoved(listed.own, this.#context.machine.contact))
         void this.#updatePeerUrls(listed);
       if (!isQuiet) wait(fault === undefined ? "it has not reached a quorum yet" : formatProblem(fault));
@@ -184,7 +188,8 @@ class UpkeepRun {
     if (cluster === undefined) return { fault: fault ?? (role === "starting" ? undefined : NO_MEMBER_LIST) };
     const own = cluster.members.find(({ id }) => id === stored.memberId);
     if (own === undefined) return { fault };
-    // A member publishes its client URLs when it first runs. Unix sockets are not listed, so a leader also counts.
+    // A member publishes its client URLs when it first runs. Unix sockets are not listed, so having a leader also
+    // counts as started.
     const hasStarted = own.name !== "" && (own.clientUrls.length > 0 || hasLeader(status?.member));
     const others = cluster.members.filter((member) => member !== own);
     const peerUrls = [machine.contact, ...others].flatMap((each) => each.peerUrls);
@@ -199,7 +204,10 @@ class UpkeepRun {
     };
   }
 
-  /** A voting member only closes the record that a crash after its promotion left behind, which is not worth a log line. */
+  /**
+   * Promotes this member if it is a learner. If it already votes, this only closes a join record that a crash after the
+   * promotion may have left behind, and logs nothing.
+   */
   async #promote({ location, own }: ListedMember): Promise<void> {
     const { machine, askAgent } = this.#context;
     const clock = this.#clock;
@@ -242,8 +250,8 @@ class UpkeepRun {
   }
 
   /**
-   * Keeps the old DNS name true for the applications that have not moved yet. A failure is no fault of this machine,
-   * because whoever has the old secret can cause one.
+   * Also reports to the previous token, so that the old DNS name stays correct for applications that have not moved
+   * yet. A failure does not count as a fault of this machine, because whoever has the old secret can cause one.
    */
   async #reportToPrevious(identity: MemberIdentity): Promise<void> {
     const { token, machine } = this.#context;
@@ -288,7 +296,8 @@ class UpkeepRun {
         this.#context.alarms = view?.alarms;
       }
     };
-    // Regular retries could stay in step with another client that uses up this address's rate limit.
+    // Add jitter, because regular retries could stay in step with another client that uses up this address's rate
+    // limit.
     const sleep = (ms: number): Promise<void> => this.#clock.sleep(ms * (0.5 + this.#ports.random()));
     const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
     return keepReporting(reporter, sleep, logger, onFault);

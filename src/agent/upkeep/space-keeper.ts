@@ -33,7 +33,7 @@ import { type WaitLog, waitLog } from "../support/wait-log.ts";
 
 /** The pause between two rounds: normally, while the NOSPACE alarm is raised, and after a fault. */
 const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
-/** The leader leaves this many rounds to the followers, so that the leadership moves only once. */
+/** The leader lets the followers go first for this many rounds, so that the leadership moves only once. */
 const LEADER_ROUNDS = 3;
 
 export interface SpacePorts {
@@ -43,7 +43,7 @@ export interface SpacePorts {
   readCluster(): Promise<ClusterView>;
   openCluster(): OpenCluster;
   readonly probeLearner: ProbeLearner;
-  /** From 0 up to 1. */
+  /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
 }
 
@@ -51,7 +51,7 @@ interface OwnStatus extends MachineStatus {
   readonly member: MemberStatus;
 }
 
-/** A failure that the operator must hear of, unlike a reason to wait. */
+/** A failure that the operator must be told about, as opposed to a reason to wait. */
 class LastingError extends EnvironmentError {}
 
 export class SpaceKeeper {
@@ -82,13 +82,13 @@ export class SpaceKeeper {
   async run(): Promise<never> {
     let pauseMs = ROUND_MS.full;
     for (;;) {
-      // Two agents that have stepped back for each other must not meet again.
+      // Add jitter, so that two agents that have backed off for each other do not collide again.
       await this.#clock.sleep(pauseMs * (0.5 + this.#ports.random()));
       pauseMs = await this.#takeRound();
     }
   }
 
-  /** @returns the pause before the next round. */
+  /** Runs one round, and returns the pause before the next. */
   async #takeRound(): Promise<number> {
     try {
       const own = await this.#readOwnStatus();
@@ -98,7 +98,7 @@ export class SpaceKeeper {
       if (!isExpected(error)) throw error;
       this.#leaderRounds = 0;
       if (error instanceof RefusedError || error instanceof LastingError) return this.#fail(error);
-      // Other parts of the agent speak up for a member that has no quorum, or no vote yet.
+      // Do not log a missing quorum or a missing vote, because other parts of the agent already report those.
       if (error.code !== "cluster_unavailable" && error.code !== "learner_not_ready")
         this.#wait(error.message);
     }
@@ -106,7 +106,10 @@ export class SpaceKeeper {
     return this.#isFull ? ROUND_MS.full : ROUND_MS.normal;
   }
 
-  /** Asks the cluster only if this machine's own status gives a reason to. */
+  /**
+   * Compacts, disarms or defragments as needed. It only contacts the cluster if this machine's own status shows a
+   * reason to.
+   */
   async #look(own: OwnStatus): Promise<void> {
     const { member, managesSpace, alarms: reported = [] } = own;
     const compactable = this.#history.advance(this.#clock.now(), member.revision ?? 0);
@@ -117,7 +120,7 @@ export class SpaceKeeper {
     const { alarms = [], isLeader } = await this.#ports.readCluster();
     if (alarms.some(isOtherAlarm)) return;
     this.#isFull = alarms.length > 0;
-    // As in etcd, only the leader's retention counts.
+    // Only the leader compacts, so only its retention counts, as it does in etcd.
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
       await this.#ports.maintenance.compact(compactable);
     if (isLeader && this.#isFull && hasRoom(member))
@@ -165,7 +168,7 @@ export class SpaceKeeper {
       return logger.warn("removed a learner whose database is full", { member: labelOf(member) });
     }
     const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
-    // A hash can outlast the survey, so it is not repeated.
+    // Hashing can take longer than a survey is valid, so a match is remembered and not checked again.
     known.hasSameKeys ||= member.name !== "" && !(await cluster.differs(member, witnesses));
     if (!known.hasSameKeys)
       return this.#wait(`learner ${labelOf(member)} is full, and does not have the voters' keys yet`);
@@ -175,14 +178,18 @@ export class SpaceKeeper {
     });
   }
 
-  /** @throws EnvironmentError if it is not this member's turn. */
+  /**
+   * Defragments this member, or first hands over the leadership if it leads.
+   * @throws EnvironmentError if it is not this member's turn.
+   */
   async #takeTurn(cluster: OpenCluster, own: OwnStatus): Promise<void> {
     const shortage = checkRoomForCopy(own);
     if (shortage !== undefined)
       throw new LastingError("disk_full", shortage.problem, { advice: shortage.advice });
     const others = await this.#checkOthers(cluster, own);
     if (own.member.role === "leader" && hasOtherVoter(others)) return this.#handOver(others);
-    // The lock keeps member changes away. A full database grants no lock, and so allows no such change either.
+    // The lock prevents member changes meanwhile. A full database cannot grant the lock, but then nobody can change the
+    // members either.
     const work = (): Promise<void> => this.#defragment(cluster);
     await (this.#isFull ? work() : locked(cluster, work));
   }
@@ -196,7 +203,10 @@ export class SpaceKeeper {
     });
   }
 
-  /** Each agent sets its flag before it reads the others', so at least one of two that try at once steps back. */
+  /**
+   * Checks the others once more, and then defragments. Each agent sets its flag before it reads the others' flags, so
+   * if two try at once, at least one backs off.
+   */
   async #defragment(cluster: OpenCluster): Promise<void> {
     const context = this.#context;
     context.isDefragmenting = true;
@@ -208,12 +218,12 @@ export class SpaceKeeper {
       if (isLeader && hasOtherVoter(others)) return;
       await this.#pauseMember(before.member);
     } finally {
-      // After the signal, the flag belongs to the member's next start.
+      // After an abort, leave the flag alone, because it now belongs to the member's next start.
       if (!this.#signal.aborted) context.isDefragmenting = false;
     }
   }
 
-  /** Ends only when the member serves again, even if the call has failed. */
+  /** Runs the defragmentation. It only returns once the member serves again, even if the call has failed. */
   async #pauseMember(before: MemberStatus): Promise<void> {
     const { now, sleep } = this.#clock;
     const startMs = now();
@@ -272,7 +282,7 @@ export class SpaceKeeper {
     return closing(cluster, this.#signal, () => work(cluster));
   }
 
-  /** @returns undefined unless the member has a leader. */
+  /** Returns this machine's status, or undefined if its member has no leader. */
   async #readOwnStatus(): Promise<OwnStatus | undefined> {
     const { askAgent, machine } = this.#context;
     const status = await askAgent({ id: this.#ports.memberId, peerUrls: machine.contact.peerUrls });
@@ -302,7 +312,10 @@ export class SpaceKeeper {
   }
 }
 
-/** Disarming NOSPACE would also lift etcd's protection of corrupt data. */
+/**
+ * Whether the alarm is anything but NOSPACE. The agent then does nothing, because disarming NOSPACE would also lift
+ * etcd's protection of corrupt data.
+ */
 function isOtherAlarm({ type }: ReportedAlarm): boolean {
   return type !== "NOSPACE";
 }

@@ -8,7 +8,10 @@ const RETRY_MS = { quick: 5000, slow: 60_000 };
 /** A failure that a busy or starting cluster can also cause counts after this many attempts in a row. */
 const ATTEMPTS_MIN = 6;
 
-/** @throws what `sleep` throws, and unexpected errors of `check`. */
+/**
+ * Retries `check` until it passes, and reports lasting failures to `onFault`.
+ * @throws the errors of `sleep`, and unexpected errors of `check`.
+ */
 export async function watchHealing(
   check: () => Promise<void>,
   sleep: (ms: number) => Promise<void>,
@@ -24,7 +27,7 @@ export async function watchHealing(
     } catch (error) {
       if (!isExpected(error)) throw error;
       const { code, problem, advice } = error;
-      // A lost quorum is no fault of the settings.
+      // A lost quorum says nothing about the settings, so it does not count as an attempt.
       if (code === "no_leader") attempts = 0;
       else if (code !== "unavailable" || attempts >= ATTEMPTS_MIN) {
         onFault({ code, problem, advice });

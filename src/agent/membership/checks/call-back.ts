@@ -1,4 +1,4 @@
-/** Both ends of the call with which a machine finds out whether the others reach it. */
+/** Both sides of the call-back check, with which a machine finds out whether the other machines can reach it. */
 import { type CallBackRequest, type CallBackResult, NoAnswerError } from "#agent/ports/agent-api.ts";
 import type { Machine } from "#agent/ports/machine.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
@@ -8,9 +8,9 @@ import { withScope } from "#agent/support/with-scope.ts";
 import { EnvironmentError, isExpected } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
-/** Further machines are not asked, and further addresses of one machine are not called. */
+/** The maximum number of machines to ask, and of addresses to call for one machine. */
 const CALLS_MAX = 8;
-/** An agent that needs longer counts as silent. */
+/** An agent that takes longer than this to respond counts as silent. */
 const ANSWER_MS = 6000;
 
 /** Implements `AgentApi.callBack`. */
@@ -27,7 +27,8 @@ export async function callBack(
     };
   const callPeerPort = async (url: string): Promise<string | undefined> => {
     const answer = await agents.probePeer(url, signal);
-    // The caller's member does not run yet, so the right answer is that of another program.
+    // The caller's member is not running yet and its agent holds the peer port, so a response from a program that is
+    // not a member means success.
     if (answer.type === "stranger" || answer.type === "listening") return undefined;
     return answer.type === "member" || answer.type === "certificate" ? "another member answers" : answer.text;
   };
@@ -38,14 +39,18 @@ export async function callBack(
   return { peerFailure, agentFailure };
 }
 
-/** @returns why no running member of the cluster answers at the URL. */
+/**
+ * Calls a learner's peer URL. Returns undefined if a member of the cluster responds there, or else the reason for the
+ * failure.
+ */
 async function callLearner(
   machine: Machine,
   url: string,
   clusterId: string,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  // etcd compares a caller's address with its certificate, and only the member's own lists all addresses of this machine.
+  // Also call with the member's own certificate: etcd checks a caller's address against its certificate, and only the
+  // member's certificate lists all of this machine's addresses.
   const asMember = machine.openMembers(() => Promise.resolve(undefined), signal);
   const [views, answer] = await Promise.all([asMember.views([url]), machine.agents.probePeer(url, signal)]);
   if (views.some((view) => formatId(view.clusterId) === clusterId)) return undefined;
@@ -53,7 +58,10 @@ async function callLearner(
   return answer.type === "listening" ? "no response" : answer.text;
 }
 
-/** @param onStatus Gets the agent's answer. @returns why the machine's agent cannot be reached, or undefined if it answers. */
+/**
+ * Calls a machine's agent. Returns undefined if it responds, or else the reason why it cannot be reached.
+ * @param onStatus Receives the agent's status.
+ */
 export function callAgent(
   agents: AgentNetwork,
   contact: Contact & { readonly instance?: string },
@@ -73,7 +81,7 @@ export function callAgent(
   });
 }
 
-/** One working address is enough. @returns the failures of all of them. */
+/** Calls every address. Returns undefined if at least one works, or else a description of all the failures. */
 async function callEach(
   addresses: readonly string[],
   call: (address: string) => Promise<string | undefined>,
@@ -84,9 +92,10 @@ async function callEach(
 }
 
 /**
- * Lets the others call this machine back. Silent agents prove nothing. A closed agent's port is only logged, because
- * the cluster is better off with such a member than without it.
- * @throws EnvironmentError address_unreachable if agents answer and none reaches the peer port, or the signal's reason.
+ * Asks the other machines to call this one back. Agents that do not respond are ignored. If only the agent's port is
+ * closed, this just logs a warning, because the cluster is better off with such a member than without it.
+ * @throws EnvironmentError address_unreachable if agents respond and none reaches the peer port, or the signal's
+ * reason.
  */
 export async function checkReachable(
   machine: Machine,
@@ -122,7 +131,7 @@ export async function checkReachable(
     });
 }
 
-/** @returns undefined if the other agent is silent. */
+/** Asks another machine's agent to make the calls in `request`. Returns undefined if that agent does not respond. */
 export async function askToCall(
   machine: Machine,
   other: Contact,

@@ -1,10 +1,13 @@
-/** The checks for which founders and newcomers need no other machine's answer. */
+/** The checks that founders and newcomers can run locally, without asking another machine. */
 import type { Machine } from "#agent/ports/machine.ts";
 import type { Contact } from "#agent/rules/contact.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { RefusedError } from "#lib/errors.ts";
 
-/** @throws RefusedError if the member would not start, or if the agent's port is closed. */
+/**
+ * Checks that this machine could run a member.
+ * @throws RefusedError if the member would not start, or if the agent's port could not be opened.
+ */
 export async function checkMachine(context: AgentContext, signal: AbortSignal): Promise<void> {
   const { machine } = context;
   await tryProgram(context, signal);
@@ -19,7 +22,10 @@ export async function checkMachine(context: AgentContext, signal: AbortSignal): 
   throw new RefusedError("listen_failed", problem, { advice: fault.advice });
 }
 
-/** Also learns the program's version. @throws RefusedError if the member would not start. */
+/**
+ * Makes a trial start of the member's program, and records its version.
+ * @throws RefusedError if the member would not start.
+ */
 export async function tryProgram(context: AgentContext, signal: AbortSignal): Promise<void> {
   context.programVersion = await context.machine.member.tryStart(signal);
 }

@@ -7,12 +7,15 @@ import type { LocalMachine } from "#agent/state/local-machine.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
-/** A slower agent counts as silent, because the others' answers grow old meanwhile. */
+/** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
 const ANSWER_MS = 2000;
-/** A voter gets this long to apply what another voter had applied. */
+/** How long a lagging voter gets to apply the entries that another voter had already applied. */
 const CATCH_UP_MS = 500;
 
-/** @throws the signal's reason. */
+/**
+ * Decides whether one more machine may stop. If a voter is only lagging, it waits briefly and asks again.
+ * @throws the signal's reason.
+ */
 export async function checkStop(local: LocalMachine, signal: AbortSignal): Promise<Readiness> {
   const verdict = judgeStop(await askMembers(local, signal));
   if (verdict.awaitedIndex === undefined) return verdict;
@@ -23,7 +26,7 @@ export async function checkStop(local: LocalMachine, signal: AbortSignal): Promi
 async function askMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
   const own = await local.readStatus();
   const isMember = own.data?.state === "intact";
-  // A spare has only the report, which is enough to know whom to ask.
+  // A spare has no member list of its own, so it takes the machines to ask from the report.
   const members = (isMember ? getOwnCluster(own) : local.token.report)?.members ?? [];
   const ask = ({ id, peerUrls }: ReportedMember): Promise<MachineStatus | undefined> =>
     id === own.data?.memberId

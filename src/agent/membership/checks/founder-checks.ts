@@ -1,4 +1,4 @@
-/** The checks that a machine runs before it takes a founder's place, and before it starts as one. */
+/** The checks that a machine runs before it registers as a founder, and before it starts as one. */
 import type { Contact } from "#agent/rules/contact.ts";
 import { checkFounderVersions, type ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
@@ -10,7 +10,7 @@ export class FounderChecks {
   readonly #signal: AbortSignal;
   /** The last failure that was logged, by the founder's name. */
   readonly #logged = new Map<string, string | undefined>();
-  /** By the founder's name. A founder that is silent, or does not know its version, is absent. */
+  /** The program versions, by founder name. Founders that are silent or do not know their version are missing. */
   readonly #versions = new Map<string, ProgramVersion>();
   #isMachineChecked = false;
 
@@ -19,7 +19,10 @@ export class FounderChecks {
     this.#signal = signal;
   }
 
-  /** @throws RefusedError, or EnvironmentError if waiting may help. */
+  /**
+   * Runs all checks before this machine registers.
+   * @throws RefusedError, or EnvironmentError if waiting may help.
+   */
   async beforeRegistration(others: readonly Contact[]): Promise<void> {
     const { machine } = this.#context;
     checkNoProxy(machine, others);
@@ -29,10 +32,13 @@ export class FounderChecks {
     this.#compareVersions(others, false);
   }
 
-  /** Founders that register at the same time have not seen each other until now. @throws RefusedError */
+  /**
+   * Checks the other founders again, because those that registered at the same time have not seen each other yet.
+   * @throws RefusedError
+   */
   async beforeStart(others: readonly Contact[]): Promise<void> {
     checkNoProxy(this.#context.machine, others);
-    // The program may have been replaced since an earlier process registered.
+    // If an earlier process registered this machine, the program may have been replaced since then.
     if (!this.#isMachineChecked) await tryProgram(this.#context, this.#signal);
     this.#isMachineChecked = true;
     await this.#callFounders(others.filter(({ name }) => !this.#logged.has(name)));
@@ -47,7 +53,10 @@ export class FounderChecks {
     checkFounderVersions(this.#context.programVersion, founders, isRegistered);
   }
 
-  /** A silent founder holds nobody back, because a majority can start without it and then replace it. */
+  /**
+   * Collects the founders' versions. A founder that does not respond is only logged, because a majority can start
+   * without it and replace it later.
+   */
   async #callFounders(others: readonly Contact[]): Promise<void> {
     const { agents, contact, logger } = this.#context.machine;
     const call = async (other: Contact): Promise<void> => {

@@ -35,8 +35,9 @@ export class NewcomerChecks {
   }
 
   /**
-   * A waiting machine is checked once, so that a spare shows its mistakes long before it is needed. Its version is
-   * compared every time, because the cluster may be upgraded while it waits.
+   * Runs the checks that the next step of a join needs. A machine that only waits is checked once, so that a spare
+   * reveals wrong settings long before it is needed. Its version is compared every time, because the cluster may be
+   * upgraded while it waits.
    */
   async beforeStep(seen: Survey, step: JoinDecision["type"]): Promise<void> {
     const passedAtMs = this.#passedAtMs;
@@ -69,18 +70,23 @@ export class NewcomerChecks {
   async checkSettings({ members, answering }: Survey): Promise<void> {
     const { machine } = this.#context;
     checkNoProxy(machine, members);
-    // A stranger may have the address of a member that does not answer.
+    // Only query the members that responded to the survey. Another machine may have taken over a silent member's
+    // address.
     checkProtection(machine.protection, await this.#askVoters(members, ({ id }) => answering.has(id)));
   }
 
-  /** A proxy has no peer port, but hands its own access to every client that it lets in. */
+  /**
+   * Checks only the client side: a proxy has no peer port, but every client that it lets in gains the proxy's own
+   * access.
+   */
   async checkProxy(members: readonly Member[]): Promise<void> {
     checkProtection(this.#context.machine.protection, await this.#askVoters(members), ["client"]);
   }
 
   /**
-   * Looks for the cause of a failed survey in this machine's settings. Unless a majority answers, the machine stays,
-   * because a recovery may need it. @throws RefusedError
+   * Checks whether this machine's settings explain a failed survey. It only throws if a majority of the voters
+   * responds. Otherwise the agent must keep running, because a recovery may need this machine.
+   * @throws RefusedError
    */
   async diagnose(members: readonly Member[]): Promise<void> {
     if (this.#passedAtMs !== undefined || this.#now() - this.#diagnosedAtMs < VALID_MS) return;

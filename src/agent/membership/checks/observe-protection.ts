@@ -14,7 +14,7 @@ import {
 import { isPlainUrl, listRemoteUrls } from "./remote-urls.ts";
 
 const TIMEOUT_MS = 2000;
-/** A member's further URLs are not called. */
+/** The maximum number of a member's URLs to call. */
 const URLS_MAX = 16;
 
 /** Implements `MemberNetwork.observeProtection`. @param derived The sides on which `access` trusts the derived CA. */
@@ -43,7 +43,8 @@ async function observeUrl(url: string, derived: ClientTls | undefined): Promise<
   const anonymous = openTlsFiles({ caFile: "", certFile: "", keyFile: "" }, true);
   const found = await probeConnection(url, anonymous, TIMEOUT_MS);
   if (isPlainUrl(url)) return found.type === "connected" ? "plain" : undefined;
-  // With TLS 1.3 the handshake succeeds either way, so only an answer proves that no certificate is needed.
+  // With TLS 1.3, the handshake succeeds even if the server requires a client certificate, so only a response proves
+  // that it does not.
   if (found.type === "connected" && found.answer !== "") return "tls";
   if (found.type !== "connected" && found.type !== "wantsCertificate") return undefined;
   if (derived === undefined) return "own-ca";

@@ -8,7 +8,7 @@ import type { Member } from "#etcd/members/member.ts";
 import type { ProbeLearner } from "../replacement.ts";
 import { askToCall, callBack } from "./call-back.ts";
 
-/** The result throws only the signal's reason. */
+/** Returns a function that probes a learner. That function throws only the signal's reason. */
 export function createLearnerProbe(
   { machine, addresses, askAgent }: AgentContext,
   clusterId: string,
@@ -37,8 +37,9 @@ export function createLearnerProbe(
 }
 
 /**
- * Every member calls its peers every four seconds, and records the time of a round trip once one has succeeded. That
- * works without agents, but takes longer, and does not show that the calls have begun to fail since.
+ * Reads from the voters' metrics whether they have reached the learner. Every member probes its peers every four
+ * seconds, and records the round-trip time once a probe has succeeded. This works without agents, but it takes longer,
+ * and it does not show whether later probes have failed.
  * Source: etcd `server/etcdserver/api/rafthttp/probing_status.go`.
  */
 function readProbes(learner: Member, voters: readonly Member[], { traffic }: Survey): readonly Call[] {

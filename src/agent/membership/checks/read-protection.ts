@@ -4,7 +4,7 @@ import type { TlsFlags } from "#etcd/config/node-config.ts";
 import type { Protection, ProtectionLevel } from "#wire/signed/protection.ts";
 import { isLocalUrl, isPlainUrl, listRemoteUrls } from "./remote-urls.ts";
 
-/** The listeners for metrics serve no keys, and so do not count. */
+/** Rates the member's peer and client URLs. The metrics listeners are ignored, because they serve no keys. */
 export function readProtection(member: MemberSettings, allowsLess: boolean): Protection {
   const peer = rateUrls(
     member.listenPeerUrls,
@@ -26,8 +26,9 @@ export function readProtection(member: MemberSettings, allowsLess: boolean): Pro
 }
 
 /**
- * etcd demands a certificate whenever it has a CA file, but auto-TLS drops that file. `--client-cert-auth` alone trusts
- * the system's authorities, from which anybody can get a certificate.
+ * Rates one side's TLS settings. etcd requires a client certificate whenever it has a CA file, but auto-TLS drops that
+ * file. `--client-cert-auth` alone does not count, because it trusts the system's CAs, from which anybody can get a
+ * certificate.
  */
 function rateTls({ certFile, trustedCaFile }: TlsFlags, isDerived: boolean): ProtectionLevel {
   if (isDerived) return "derived";

@@ -10,7 +10,9 @@ export function isPlainUrl(url: string): boolean {
   return !/^(?:https|unixs):/.test(url);
 }
 
-/** Drops the local ones of a member's advertised URLs, unless it has no others, as in a cluster on one host. */
+/**
+ * Filters the local URLs out of a member's advertised URLs, unless all of them are local, as in a cluster on one host.
+ */
 export function listRemoteUrls(advertised: readonly string[]): readonly string[] {
   return advertised.every(isLocalUrl) ? advertised : advertised.filter((url) => !isLocalUrl(url));
 }

@@ -7,7 +7,7 @@ const GRACE_MS = { min: 120_000, max: 3_600_000 };
 export interface BackupStatus {
   /** When the cluster's newest backup in this machine's destination was taken. Undefined if there is none yet. */
   readonly lastAt?: number | undefined;
-  /** When the next backup is due, or has been due since. A restart does not move it. */
+  /** When the next backup is due, which may be in the past. A restart does not change it. */
   readonly dueAt: number;
   readonly intervalMs: number;
 }
@@ -19,7 +19,10 @@ interface MachineBackups {
   readonly time: number;
 }
 
-/** A machine that has lost its `--backup-to` is overdue at once, because no backup is going to come. */
+/**
+ * Whether the next backup is too late. A machine that no longer has `--backup-to` is overdue at once, because no backup
+ * is going to come.
+ */
 export function isBackupOverdue({ backup, takesBackups, time }: MachineBackups): boolean {
   if (backup === undefined) return false;
   return !takesBackups || time > backup.dueAt + getGraceMs(backup.intervalMs);
@@ -31,7 +34,8 @@ export function getGraceMs(intervalMs: number): number {
 }
 
 /**
- * Only a newer backup ends a delay, so neither a restart nor a change of the destination does.
+ * Computes when the next backup is due. A late backup stays late until a newer one exists, even after a restart or a
+ * change of destination.
  * @param lastAt From a listing, or from the backup that this machine has just taken.
  */
 export function updateBackupStatus(
@@ -40,7 +44,8 @@ export function updateBackupStatus(
   now: number,
 ): BackupStatus {
   const isNew = before === undefined || (lastAt ?? 0) > (before.lastAt ?? 0);
-  // A backup that takes longer than the interval is already that old when it appears.
+  // After a new backup, the next one is due now at the earliest. A backup that takes longer than the interval would
+  // otherwise be late as soon as it appears.
   const earliest = isNew ? now : Math.min(before.dueAt, now);
   return { lastAt, dueAt: Math.max(earliest, lastAt === undefined ? 0 : lastAt + intervalMs), intervalMs };
 }

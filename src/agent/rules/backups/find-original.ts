@@ -1,4 +1,7 @@
-/** Notices that a backup may be a copy's, such as one that was restored for a rehearsal with the same join URL. Pure. */
+/**
+ * Detects that a backup may come from a copy of the cluster, such as one that was restored for a rehearsal with the
+ * same join URL. Pure.
+ */
 import { RefusedError } from "#lib/errors.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import { formatTime } from "../recovery-request.ts";
@@ -7,8 +10,8 @@ export const MAY_BE_COPY =
   "two clusters have stored backups here, and the later one may only be a copy, as after a rehearsal with this join URL";
 
 /**
- * A copy has a higher generation, exactly as a successor has. But a cluster that was really replaced takes no more backups.
- * @returns the newest backup of an earlier cluster that has gone on after this backup's cluster began.
+ * Returns the newest backup of an earlier cluster that kept taking backups after this backup's cluster began. Both a
+ * copy and a real successor have a higher generation, but a cluster that was really replaced takes no more backups.
  */
 export function findOriginal(
   { clusterId, generation }: ListedBackup,
@@ -22,7 +25,11 @@ export function findOriginal(
     .toSorted((a, b) => b.generation - a.generation || b.time - a.time)[0];
 }
 
-/** For a command that has only the listing. @param flag Takes a backup's time. @throws RefusedError other_cluster */
+/**
+ * Throws if the backup may come from a copy. This is for commands that only have the listing.
+ * @param flag The command's flag for a backup's time, which the advice names.
+ * @throws RefusedError other_cluster
+ */
 export function rejectCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
   const original = findOriginal(backup, listed);
   if (original === undefined) return;

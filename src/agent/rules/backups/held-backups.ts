@@ -3,10 +3,10 @@ import type { AgentState, HeldBackup } from "../agent-state.ts";
 
 /** An operator has this long to repeat a restore that has failed. */
 const HELD_MS = 7 * 86_400_000;
-/** Beyond this number, the earliest is released. A restore holds two. */
+/** Beyond this number of held backups, the earliest is released. One restore holds two. */
 const HELD_MAX = 16;
 
-/** Changes nothing without a name, as for a recovery from a member's data. */
+/** Protects a backup from retention. Does nothing if there is no backup name, as in a recovery from a member's data. */
 export function holdBackup(
   state: AgentState,
   { backup: name, generation }: { readonly backup?: string | undefined; readonly generation: number },

@@ -1,4 +1,4 @@
-/** Turns the members' own words about their backups into the two facts that a report has. Pure. */
+/** Summarizes the members' backup status into the two fields of a report, `lastBackup` and `backupFault`. Pure. */
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { reportedText } from "#wire/signed/parse-message.ts";
 import type { MachineStatus } from "../machine-status.ts";
@@ -17,7 +17,7 @@ export interface MemberBackups {
 
 export interface BackupSummary {
   readonly lastBackup: number | undefined;
-  /** Anybody with the token's URL reads it, so it names only members. */
+  /** Anybody with the token's URL can read this, so it contains member names but no other details. */
   readonly backupFault: string | undefined;
 }
 
@@ -54,8 +54,9 @@ export function areBackupsForgotten(
 }
 
 /**
+ * Finds the time of the newest backup, and the worst fault of any member.
  * @param members Undefined for a member whose agent has not answered.
- * @param token Its secret's ID, and the time of the last backup in its last report.
+ * @param token The ID of the token's secret, and the time of the last backup in its last report.
  */
 export function summarizeBackups(
   members: readonly (MemberBackups | undefined)[],
@@ -68,9 +69,9 @@ export function summarizeBackups(
   if (declined > 0 && declined + listNames("unset").length === members.length)
     return { lastBackup: undefined, backupFault: undefined };
 
-  // One secret cannot read another's backups, so its token does not claim them.
+  // Count only the backups that are encrypted with this token's secret, because it cannot read the others.
   const taken = members.map((each) => (each?.secretId === token.secretId ? each.lastAt : undefined));
-  // A clock that was far ahead must not hide all later backups.
+  // Ignore a reported time in the future. Otherwise a clock that was once far ahead would hide all later backups.
   const reported = (token.lastBackup ?? 0) <= now + CLOCK_SKEW_MAX_MS ? token.lastBackup : undefined;
   const newest = Math.max(reported ?? 0, ...taken.map((time) => Math.floor(time ?? 0)));
   const lastBackup = newest || token.lastBackup;

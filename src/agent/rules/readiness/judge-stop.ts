@@ -28,7 +28,11 @@ export interface StopVerdict extends Readiness {
   readonly awaitedIndex?: number;
 }
 
-/** @param awaitedIndex From an earlier verdict. Under load, some voter is always behind the newest entry. */
+/**
+ * Decides from the members' status whether one more machine may stop.
+ * @param awaitedIndex The index from an earlier verdict, which every voter must have applied by now. The newest index
+ * would not do, because under load some voter is always behind it.
+ */
 export function judgeStop(evidence: StopEvidence, awaitedIndex?: number): StopVerdict {
   const machines = evidence.answers.flatMap(({ machine }) => machine ?? []);
   const obstacle =
@@ -46,18 +50,22 @@ function checkMembers({ own, answers }: StopEvidence): string | undefined {
   if (answers.length === 0) return `${own.name} does not know its cluster's members yet`;
   for (const { member, machine } of answers) {
     const name = member.name || `member ${member.id}`;
-    // Its promotion would change the quorum.
+    // A learner blocks the stop, because its promotion would change the quorum.
     if (member.isLearner) return `${name} is a learner`;
     if (machine === undefined) return `the agent of ${name} does not answer`;
     const obstacle = findServingObstacle(machine);
     if (obstacle !== undefined) return `${name} ${obstacle}`;
-    // It may follow the leader over a connection that it has opened, although the other voters cannot call it.
+    // A member that has moved can follow the leader over a connection that it opened itself, although the other voters
+    // cannot call it.
     if (isAtNewAddress(machine)) return `${name} has a new address that its cluster does not list yet`;
   }
   return undefined;
 }
 
-/** The list of whom to ask may be old, so every voter must confirm it. */
+/**
+ * Checks that all voters list exactly the members that were asked, because the list that we started from may be
+ * outdated.
+ */
 function checkAgreement({ answers }: StopEvidence, machines: readonly MachineStatus[]): string | undefined {
   const leaders = machines.filter(({ member }) => member?.role === "leader");
   if (leaders.length !== 1) return "the leader is changing";
@@ -71,13 +79,16 @@ function checkAgreement({ answers }: StopEvidence, machines: readonly MachineSta
   return undefined;
 }
 
-/** Agents learn of a resize at different times, so every size that one of them names must allow the stop. */
+/**
+ * Checks the number of voters against the cluster's size. Agents learn of a resize at different times, so the stop must
+ * be safe for every size that any of them reports.
+ */
 function checkSize(own: MachineStatus, voters: readonly MachineStatus[]): string | undefined {
   const sizes = [own, ...voters].flatMap(({ size }) => size ?? []);
   if (sizes.length === 0) return "no machine knows the cluster's size";
   const wanted = Math.max(...sizes);
   if (voters.length < wanted) return `the cluster has ${voters.length} of its ${wanted} voters`;
-  // A shrink may be about to remove the voters beyond the size.
+  // Use the smallest size here, because a shrink may be about to remove the extra voters.
   const lasting = Math.min(...sizes);
   if (lasting < VOTERS_MIN) return `a cluster of ${plural(lasting, "voter")} has no quorum if one stops`;
   return undefined;

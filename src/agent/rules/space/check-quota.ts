@@ -1,10 +1,17 @@
-/** Keeps a machine out whose quota is too small, because its learner would raise the alarm for the whole cluster. Pure. */
+/**
+ * Rejects a joining machine whose quota is too small, because its learner would raise the NOSPACE alarm for the whole
+ * cluster. Pure.
+ */
 import { RefusedError } from "#lib/errors.ts";
 import { humanBytes } from "#lib/go/human-bytes.ts";
 import type { MemberStatus } from "../machine-status.ts";
 import { QUOTA_SHARES } from "./quota-share.ts";
 
-/** A machine with the voters' own quota always passes, because a full cluster still needs its replacements. @throws RefusedError incompatible */
+/**
+ * Throws if the cluster's database does not fit this machine's quota. A machine with the same quota as the voters
+ * always passes, because a full cluster must still be able to replace members.
+ * @throws RefusedError incompatible
+ */
 export function checkQuota(quotaBytes: number, voters: readonly MemberStatus[]): void {
   const isTooSmall = ({
     dbBytes = 0,

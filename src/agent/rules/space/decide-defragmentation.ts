@@ -10,9 +10,14 @@ import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
 const GAIN_BYTES_MIN = 100_000_000;
 /** Near the quota, it must free this share of the quota. With a small quota, that replaces GAIN_BYTES_MIN. */
 const GAIN_SHARE_MIN = 0.1;
-/** Each compaction can halve a database that then grows back, so far from the quota once a day is enough. */
+/**
+ * Far from the quota, defragment at most once a day. Every compaction can halve a database that then just grows back.
+ */
 const ROUTINE_PAUSE_MS = 86_400_000;
-/** The least time between two defragmentations. Unless the database is full, it is also this many times the last one. */
+/**
+ * The minimum pause between two defragmentations. Unless the database is full, the pause is also at least `factor`
+ * times as long as the last one took.
+ */
 const PAUSE = { minMs: 5000, factor: 10 };
 /** The room for the member's next log segment. etcd may crash if its disk fills up during a defragmentation. */
 const RESERVE_BYTES = 64_000_000;
@@ -22,11 +27,14 @@ const LAG_ENTRIES_MAX = 1000;
 export interface PastDefragmentation {
   readonly agoMs: number;
   readonly tookMs: number;
-  /** The member's compact revision at the start, if it was still full afterwards. */
+  /**
+   * Set if the database was still full afterwards. It is the member's compact revision at the start of that
+   * defragmentation.
+   */
   readonly futileRevision: number | undefined;
 }
 
-/** @param isFull Whether the NOSPACE alarm is raised. */
+/** Whether a defragmentation is worthwhile and due. @param isFull Whether the NOSPACE alarm is raised. */
 export function needsDefragmentation(
   member: MemberStatus,
   isFull: boolean,
@@ -37,19 +45,24 @@ export function needsDefragmentation(
   if (agoMs < PAUSE.minMs) return false;
   const share = getQuotaShare(member);
   if (isFull && share >= QUOTA_SHARES.full) {
-    // Without writes, etcd does not count the pages that a compaction has freed, so only a try shows the gain.
+    // Without writes, etcd does not count the pages that a compaction has freed. So try once after each compaction to
+    // see the gain.
     const isUntried = last?.futileRevision !== (member.compactRevision ?? 0);
     return isUntried || dbInUseBytes < QUOTA_SHARES.full * quotaBytes;
   }
   if (agoMs < PAUSE.factor * tookMs) return false;
   const gainBytes = dbBytes - dbInUseBytes;
   if (share >= QUOTA_SHARES.warn) return gainBytes >= GAIN_SHARE_MIN * quotaBytes;
-  // The clients of a single member have nowhere else to go.
+  // Skip routine defragmentations in a single-member cluster, because its clients have no other member to use
+  // meanwhile.
   if (member.cluster?.members.length === 1 || agoMs < ROUTINE_PAUSE_MS) return false;
   return gainBytes >= Math.max(dbBytes / 2, Math.min(GAIN_BYTES_MIN, GAIN_SHARE_MIN * quotaBytes));
 }
 
-/** A defragmentation writes a copy of the database before it removes the original. */
+/**
+ * Checks that the disk has room for a copy of the database, which a defragmentation writes before it removes the
+ * original.
+ */
 export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem | undefined {
   const requiredBytes = (member?.dbInUseBytes ?? 0) + RESERVE_BYTES;
   if (freeBytes >= requiredBytes) return undefined;
@@ -59,16 +72,19 @@ export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem 
   };
 }
 
-/** A backup's snapshot shares the disk with the copy, and etcd pauses until it is written. A full database waits only for the room. */
+/**
+ * Whether a defragmentation must wait for a running backup. The backup's snapshot shares the disk with the copy, and
+ * etcd pauses until the snapshot is written. A full database only waits if the disk has no room for both.
+ */
 export function mustWaitForBackup(own: MachineStatus, isFull: boolean): boolean {
   const freeBytes = own.freeBytes - (own.member?.dbBytes ?? 0);
   return !isFull || checkRoomForCopy({ ...own, freeBytes }) !== undefined;
 }
 
 /**
- * While the database is full, members that are down are not waited for. The pause then costs no writes, and the alarm
- * would keep them from being replaced.
- * @returns why this machine's member must not pause now, or undefined if it may.
+ * Returns why this machine's member must not be defragmented now, or undefined if it may be. While the database is
+ * full, it does not wait for members that are down: the pause costs no writes then, and the alarm would keep those
+ * members from being replaced.
  */
 export function findReasonToWait(
   own: MachineStatus,
@@ -90,7 +106,10 @@ export function findReasonToWait(
   return undefined;
 }
 
-/** The smallest database has probably been defragmented already, so the leadership need not move again. */
+/**
+ * Picks the next leader. The voter with the smallest database has probably been defragmented already, so the leadership
+ * need not move again.
+ */
 export function chooseSuccessor(others: readonly OtherMember[]): OtherMember | undefined {
   const getSize = ({ status }: OtherMember): number => status?.member?.dbBytes ?? 0;
   return others

@@ -12,17 +12,20 @@ export type DisarmDecision =
   | { readonly type: "wait"; readonly reason: string }
   | FullLearner;
 
-/** A new learner replays the log, and so fills up with history that the voters have long discarded. etcd cannot defragment a learner. */
+/**
+ * A learner whose database is full. A new learner replays the log, so it can fill up with history that the voters
+ * discarded long ago, and etcd cannot defragment a learner.
+ */
 export interface FullLearner {
   readonly type: "learner";
   readonly member: Member;
-  /** Whether a defragmentation would follow its promotion, and give it room. Otherwise it would block all writes as a voter. */
+  /** Whether a defragmentation after its promotion would give it room. If not, it would block all writes as a voter. */
   readonly canShrink: boolean;
 }
 
 /**
- * For a leader that has room itself. A member that is down is not waited for: if it returns with a full database, it
- * raises the alarm again.
+ * Decides whether to disarm the alarm. Call it only for a leader that has room itself. It does not wait for a member
+ * that is down: if that member returns with a full database, it raises the alarm again.
  */
 export function decideDisarm(
   leader: MemberStatus,

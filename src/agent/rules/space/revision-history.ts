@@ -1,7 +1,9 @@
 /** Knows which revisions the member's `--auto-compaction-retention` allows to be compacted. Pure. */
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 
-/** The answer rises in steps of this fraction of the retention, because every compaction reads the whole database. */
+/**
+ * The compactable revision rises in this many steps per retention, because every compaction reads the whole database.
+ */
 const STEPS = 20;
 
 /**
@@ -19,8 +21,8 @@ export class RevisionHistory {
   }
 
   /**
+   * Records the member's current revision, and returns the highest revision that may be compacted, or 0.
    * @param nowMs A time at which the member had already reached this revision.
-   * @returns the highest revision that may be compacted, or 0.
    */
   advance(nowMs: number, revision: number): number {
     const retention = this.#retention;

@@ -11,12 +11,16 @@ export function adviseNearQuota({ managesSpace }: Pick<MachineStatus, "managesSp
   return `${managesSpace ? ways : `run ${DEFRAGMENT}; if that frees too little, ${ways}`} (see \`quorate docs cluster/space\`)`;
 }
 
-/** @param leader Undefined without a quorum. @param machines Those of the members. */
+/**
+ * Returns the advice for a NOSPACE alarm.
+ * @param leader Undefined without a quorum.
+ * @param machines The status of the members' machines.
+ */
 export function adviseFull(leader: MachineStatus | undefined, machines: readonly MachineStatus[]): string {
   const { revision, compactRevision = 0 } = leader?.member ?? {};
   if (revision === undefined) return "once the cluster has a quorum, run `quorate status` again";
   const straggler = machines.find(({ member }) => member !== undefined && !hasRoom(member));
-  // The leader has the same keys, so neither a compaction nor a deletion is needed.
+  // If the leader has room for the same keys, then neither a compaction nor a deletion is needed.
   if (leader?.member !== undefined && hasRoom(leader.member) && straggler !== undefined)
     return adviseStraggler(straggler, leader);
   const finish = leader?.managesSpace

@@ -1,4 +1,7 @@
-/** The findings about backups that are not being taken. A failed attempt is one of a machine's faults. Pure. */
+/**
+ * The findings about backups that are overdue or switched off. A failed backup is reported as one of the machine's
+ * faults instead. Pure.
+ */
 import { areBackupsForgotten, describeBackups } from "../backups/summarize-backups.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { formatTime } from "../recovery-request.ts";
@@ -8,7 +11,10 @@ import { createFinding, type StatusFinding } from "./status-finding.ts";
 const SWITCH_ON =
   "restart `quorate join` with --backup-to and its destination; if you want no backups, use `--backup-to none`";
 
-/** The machines speak for themselves, so the service can hide only that all of them are new. */
+/**
+ * Checks each member's backups from its own status. The report is only needed to notice that backups have stopped after
+ * all machines were replaced, so that is all that the service could hide.
+ */
 export function checkBackups(view: ClusterView, { report }: TokenHints): readonly StatusFinding[] {
   // The finding about the quorum already explains why there are no backups.
   if (view.serving === undefined) return [];

@@ -1,4 +1,4 @@
-/** The findings that no single machine's answer shows. Pure. */
+/** The findings about the cluster as a whole, which no single machine's status shows. Pure. */
 
 import { toProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
@@ -28,7 +28,7 @@ const CORRUPT_ADVICE =
 
 export function checkCluster(view: ClusterView, hints: TokenHints): readonly StatusFinding[] {
   const found = [
-    // Each of these explains the later ones.
+    // Report only the first of these findings, because each one explains those after it.
     checkAnswers(view, hints) ??
       checkAttempts(view) ??
       checkSplit(view) ??
@@ -121,7 +121,10 @@ function checkFormed({ clusterId, machines, size }: ClusterView): StatusFinding 
   return createFinding("not-formed", "the cluster has not formed yet", advice);
 }
 
-/** Advises a recovery only if too few voters can be running. A member that cannot be asked may still take writes. */
+/**
+ * Reports a missing quorum. It advises a recovery only if too few voters can still be running, because a member that we
+ * cannot query may still be accepting writes.
+ */
 function checkQuorum(view: ClusterView): StatusFinding | undefined {
   const { machines, members, silent, serving } = view;
   if (serving !== undefined) return undefined;
@@ -150,7 +153,10 @@ function checkQuorum(view: ClusterView): StatusFinding | undefined {
   );
 }
 
-/** A member at a new address cannot vote, because the others keep calling the old one. */
+/**
+ * Whether a voter may be running and reachable. A member at a new address does not count, because the others keep
+ * calling the old one.
+ */
 function mayVote(voter: ReportedMember, view: ClusterView): boolean {
   if (view.silent.some(({ id, mayRun }) => id === voter.id && mayRun)) return true;
   return view.machines.some(
@@ -169,7 +175,7 @@ function checkSize(view: ClusterView, { announcements = [] }: TokenHints): Statu
     (machine) => findMembership(machine, view)?.isLearner ?? machine.data?.state !== "left",
   );
   const missing = size - voters - joining.length;
-  // A machine that the cluster has rejected no longer runs an agent that could be asked.
+  // A machine that the cluster has rejected has exited and cannot be asked, so quote its last announcement.
   const lastWords = announcements
     .filter(({ name }) => ![...machines, ...members].some((each) => each.name === name))
     .map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`);
@@ -194,7 +200,7 @@ function checkAlarms(
 ): readonly StatusFinding[] {
   const own = machines.filter(({ data }) => data?.clusterId === clusterId);
   const witness = own.find(({ alarms }) => alarms !== undefined);
-  // Without a quorum, the last report is the only record of them.
+  // Without a quorum, the last report is the only record of the alarms.
   const reported = report?.clusterId === clusterId ? report?.health?.alarms : undefined;
   return (witness?.alarms ?? reported ?? []).map(({ member, type }) => {
     const name = members.find(({ id }) => id === member)?.name || `member ${member}`;
@@ -234,7 +240,10 @@ function explainSilence(member: SilentMember, { serving }: ClusterView): StatusF
   );
 }
 
-/** A member with intact data starts with any settings, so only this finding reveals that it has opened the cluster. */
+/**
+ * Finds the members that have less protection than the others. A member with intact data starts with any settings, so
+ * only this finding reveals that it has weakened the cluster's security.
+ */
 function findWeakMembers(view: ClusterView): readonly StatusFinding[] {
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
   return members.flatMap(({ name, protection }) =>

@@ -20,7 +20,7 @@ import {
   type StatusFinding,
 } from "./status-finding.ts";
 
-/** A smaller difference between two clocks may be the time that the answer took. */
+/** A smaller difference between two clocks is ignored, because it may just be the latency of the response. */
 const MINUTE_MS = 60_000;
 const REJOIN =
   "restart `quorate join` there with --rejoin, which moves the data aside and joins as a new member";
@@ -80,7 +80,7 @@ function checkData(machine: AnsweringMachine, view: ClusterView): StatusFinding 
   const { name, data, lineage, member, activity } = machine;
   if (data === undefined) return undefined;
   const isListed = findMembership(machine, view) !== undefined;
-  // Without a quorum, this may be the best data that is left.
+  // Without a quorum, do not advise `--rejoin`, because this may be the best data that is left.
   const rejoin =
     view.serving === undefined ? "keep the machine running until the cluster has a quorum again" : REJOIN;
   if (data.state === "left" && !isListed)
@@ -109,7 +109,10 @@ function checkData(machine: AnsweringMachine, view: ClusterView): StatusFinding 
   return createFinding("removed", `${name} is no longer a member`, rejoin);
 }
 
-/** A machine that is not a member, such as a spare, may wait for as long as it likes. */
+/**
+ * Reports a member that has no leader or does not run. Machines that are not members, such as spares, may wait
+ * indefinitely.
+ */
 function checkMember(machine: AnsweringMachine, view: ClusterView): StatusFinding | undefined {
   const { name, member, activity } = machine;
   if (findMembership(machine, view) === undefined || hasLeader(member)) return undefined;
@@ -149,7 +152,7 @@ function checkLostWrites(machine: AnsweringMachine, { machines }: ClusterView): 
   });
 }
 
-/** Once the alarm is raised, its own finding says what to do. */
+/** Warns of a database that is near its quota. Once the NOSPACE alarm is raised, the alarm's own finding takes over. */
 function checkQuota(machine: AnsweringMachine): StatusFinding | undefined {
   const { name, member, alarms = [] } = machine;
   if (member === undefined || getQuotaShare(member) < QUOTA_SHARES.warn) return undefined;

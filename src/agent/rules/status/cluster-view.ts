@@ -48,13 +48,15 @@ export function viewCluster(survey: MachineSurvey, { report, size }: TokenHints)
   };
 }
 
-/** The running member's list is newer than the one that the agent read from the disk. */
+/**
+ * Returns the machine's own member list. It prefers the running member's list, which is newer than the one on the disk.
+ */
 export function getOwnCluster({ member, data }: MachineStatus): ClusterMembers | undefined {
   if (member?.cluster !== undefined) return member.cluster;
   return data?.clusterId === undefined ? undefined : { clusterId: data.clusterId, members: data.members };
 }
 
-/** The entry of the member list whose data the machine has. */
+/** Returns the member whose data this machine has, if the cluster lists it. */
 export function findMembership(
   { data }: MachineStatus,
   { clusterId, members }: ClusterView,
@@ -62,7 +64,7 @@ export function findMembership(
   return members.find(({ id }) => id === data?.memberId && clusterId === data.clusterId);
 }
 
-/** Whether the member's certificate is outside its dates, by its own machine's clock. */
+/** Whether the member's certificate has expired or is not yet valid, by its own machine's clock. */
 export function hasInvalidCertificate({ member, time }: MachineStatus): boolean {
   const certificate = member?.certificate;
   return certificate !== undefined && (time > certificate.until || time < certificate.from);

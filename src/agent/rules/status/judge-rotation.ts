@@ -32,7 +32,10 @@ const NO_BACKUP = "Step 3 is not safe yet, because the cluster has reported no b
 const DONE =
   "Every machine has only the new secret. If you have not done so, run `quorate adopt --finish`, and then unset QUORATE_PREVIOUS_JOIN_URL.";
 
-/** @param own The command's secrets, the current one first. @returns no rotation if none is under way. */
+/**
+ * Finds the current step of a rotation, and any mistakes in it. `rotation` is absent if none is under way.
+ * @param own The command's secrets, the current one first.
+ */
 export function judgeRotation(
   view: ClusterView,
   own: readonly SecretStatus[],
@@ -46,7 +49,8 @@ export function judgeRotation(
     machines.some(({ takesBackups }) => takesBackups) &&
     !lists.flat().some(({ id, hasBackup }) => id === succession.newer && hasBackup);
   const rotation = chooseStep(view, holders, lacksBackup);
-  // The command's previous join URL may be another cluster's, whose token and backups nobody should delete.
+  // Say "done" only if a report confirms the succession. The command's previous join URL may belong to another cluster,
+  // whose token and backups must not be deleted.
   if (rotation.step === "done" && !isReported(succession, lists)) return { findings: [] };
   return { rotation, findings: [...checkCommand(classify(own, succession)), ...checkMachines(holders)] };
 }
@@ -65,7 +69,8 @@ function findSuccession(
   }
   const given = { older: previous.id, newer: current.id };
   const reversed = { older: current.id, newer: previous.id };
-  // Whoever has the old secret can make the old token claim to be the newer one.
+  // Reverse the order only if no report confirms the given one, because whoever has the old secret can make the old
+  // token claim to be the newer one.
   return isReported(reversed, lists) && !isReported(given, lists) ? reversed : given;
 }
 
@@ -106,7 +111,10 @@ function chooseStep(view: ClusterView, holders: Holders, lacksBackup: boolean): 
   return decide([2, 3], MOVE_APPLICATIONS, `Step 3 is safe once they have all moved: ${dropOld}.`);
 }
 
-/** A failure to report is no obstacle, because whoever has the old secret can cause one. */
+/**
+ * Returns why no step is safe now, if there is a reason. A failure to report does not count, because whoever has the
+ * old secret can cause one.
+ */
 function findObstacle(view: ClusterView, holders: Holders): string | undefined {
   const { machines, members, silent, serving } = view;
   if (silent.length > 0)
@@ -130,7 +138,10 @@ function checkCommand(holding: Holding): readonly StatusFinding[] {
   ];
 }
 
-/** Both join URLs cure every mistake, because such a machine works with all the others. */
+/**
+ * Reports the machines with wrong join URLs. The advice is always to set both URLs, because such a machine works with
+ * all the others.
+ */
 function checkMachines(holders: Holders): readonly StatusFinding[] {
   const report = (holding: Holding, code: StatusFinding["code"], problem: string): readonly StatusFinding[] =>
     listNames(holders[holding]).map((machine) => ({
@@ -146,7 +157,7 @@ function checkMachines(holders: Holders): readonly StatusFinding[] {
     ...report("other", "secret-missing", "has a join URL that is neither the old nor the new one"),
   ];
   if (holders.old === undefined || holders.new === undefined) return mistakes;
-  // A restart on the side that has the quorum could stop the cluster.
+  // Advise restarting the side without the quorum, because a restart on the other side could stop the cluster.
   const skipped = holders.old.some(({ member }) => hasLeader(member))
     ? report("new", "secret-missing", "has only the new secret, while other machines have only the old one")
     : report("old", "secret-missing", "has only the old secret, while other machines have only the new one");

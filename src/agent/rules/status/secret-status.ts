@@ -2,7 +2,10 @@
 import { abbreviateToken, type Report } from "#wire/signed/messages.ts";
 
 export interface SecretStatus {
-  /** From `abbreviateToken`, because a holder of the old secret must not learn where the new token's page is. */
+  /**
+   * The token, shortened by `abbreviateToken`, so that a holder of the old secret does not learn the URL of the new
+   * token's page.
+   */
   readonly id: string;
   /** The ID of the secret that this one was made to replace. */
   readonly succeeds?: string | undefined;

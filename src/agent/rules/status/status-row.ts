@@ -10,7 +10,10 @@ export interface StatusRow {
   /** The agent's address. */
   readonly address: string | undefined;
   readonly memberId: string | undefined;
-  /** A `voter` is not known to lead or to follow. A machine that is not a member has the role `none`. */
+  /**
+   * `voter` means that it is unknown whether the member leads or follows. A machine that is not a member has the role
+   * `none`.
+   */
   readonly role: "leader" | "follower" | "voter" | "learner" | "none";
   readonly health: MemberHealth | MachineHealth | "silent" | "no-agent";
   /** The member's version. */

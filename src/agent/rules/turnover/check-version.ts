@@ -22,7 +22,8 @@ export interface ClusterVersions {
 }
 
 /**
- * @param program Undefined if its version is unknown, and then it passes.
+ * Throws if the program is too old or too new for the cluster.
+ * @param program Undefined if its version is unknown, in which case the check passes.
  * @throws RefusedError incompatible, or EnvironmentError if waiting may help.
  */
 export function checkVersion(program: ProgramVersion | undefined, cluster: ClusterVersions): void {
@@ -38,16 +39,16 @@ export function checkVersion(program: ProgramVersion | undefined, cluster: Clust
   const servers = cluster.voters.flatMap(({ server }) => parseMinor(server) ?? []);
   if (servers.length === 0)
     throw new EnvironmentError("unavailable", "no member tells its version at its peer URL");
-  // The cluster version rises to the oldest member's as soon as all members answer, such as after a dead one's removal.
-  // Until then it may be as low as 3.0.
+  // Use the oldest voter's version if it is above the cluster version. The cluster version may be as low as 3.0 while a
+  // member is silent, and rises as soon as all members respond, for example after a dead member's removal.
   const minor = Math.max(
     Math.min(...servers),
     ...cluster.voters.flatMap((each) => parseMinor(each.cluster) ?? []),
   );
   const { lowest, highest } = toRange(program);
   const isTooOld = highest < minor;
-  // etcd's own check lets any newer release in, but that release then crashes on the older members' log entries.
-  // A node keeps such entries from it.
+  // etcd's own check admits any newer release, but that release then crashes on the older members' log entries. A
+  // cluster of `quorate node` members is the exception, because they do not send it such entries.
   const admitsNewer = lowest <= minor + 1 || cluster.voters.every(({ isNode }) => isNode);
   if (!isTooOld && admitsNewer) return;
   throw new RefusedError(
@@ -67,8 +68,9 @@ export interface Founder {
 }
 
 /**
- * Founders may differ by one minor version, as members do during an upgrade.
- * @param isRegistered Whether it is too late to leave the place to others. Then only the newer founder stops, as it would crash.
+ * Throws if two founders differ by more than one minor version, which is as much as members differ during an upgrade.
+ * @param isRegistered Whether this machine has already registered, so that it is too late to leave the slot to another.
+ * Then only the newer founder stops, because it would crash.
  * @throws RefusedError incompatible
  */
 export function checkFounderVersions(
@@ -95,7 +97,7 @@ function toRange({ own, newest = own }: ProgramVersion): { lowest: number; highe
   return { lowest: parseMinor(own) ?? 0, highest: parseMinor(newest) ?? Number.POSITIVE_INFINITY };
 }
 
-/** @returns undefined for anything but a release of etcd 3. */
+/** Returns the minor version, or undefined for anything but a release of etcd 3. */
 export function parseMinor(version: string): number | undefined {
   const [, minor] = /^3\.(\d{1,3})\./.exec(version) ?? [];
   return minor === undefined ? undefined : Number(minor);

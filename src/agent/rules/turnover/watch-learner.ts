@@ -1,4 +1,7 @@
-/** Judges whether the voters reach a learner, and whether it makes progress (docs/internals/replacement.md, "Learners"). Pure. */
+/**
+ * Tracks whether the voters reach a learner, and whether it makes progress (docs/internals/replacement.md, "Learners").
+ * Pure.
+ */
 import type { MemberStatus } from "../machine-status.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */
@@ -22,19 +25,25 @@ export interface LearnerWatch {
   readonly unreached: string | undefined;
   /** For how long it has been seen without progress. */
   readonly stalledMs: number;
-  /** The highest values so far, so that a learner that repeats the same work after each crash makes no progress. */
+  /**
+   * The highest values so far. Using the maximum means that work which a learner repeats after a crash does not count
+   * as progress.
+   */
   readonly appliedIndex: number;
   readonly snapshotBytes: number;
 }
 
 /** A start takes this long on a busy machine, so a shorter `--replace-after` does not apply to a learner that runs. */
 const STALL_MS_MIN = 30_000;
-/** A machine that was paused for longer has not seen what happened meanwhile. */
+/** A longer gap restarts the watch, because a machine that was paused has not seen what happened meanwhile. */
 const GAP_MAX_MS = 30_000;
-/** The first step back lets a waiting machine finish its checks, and each further one is twice as long. */
+/**
+ * The back-off after a failed learner. `min` lets another waiting machine finish its checks, and it doubles with each
+ * further failure.
+ */
 const STEP_BACK_MS = { min: 15_000, max: 600_000 };
 
-/** @param previous Undefined at first, and after a survey that failed. */
+/** Updates the watch with new evidence. @param previous Undefined at first, and after a survey that failed. */
 export function watchLearner(
   previous: LearnerWatch | undefined,
   id: bigint,
@@ -47,9 +56,11 @@ export function watchLearner(
   const snapshotBytes = Math.max(before?.snapshotBytes ?? 0, position?.snapshotBytes ?? 0);
   const watch = { id, atMs, unreached, appliedIndex, snapshotBytes };
   if (before === undefined) return { ...watch, stalledMs: 0 };
-  // A learner that only dials out can follow the log, but that brings it no closer to a promotion.
+  // Progress only counts while the voters reach the learner. One that can only dial out still follows the log, but is
+  // never promoted.
   if (unreached === undefined) {
-    // Its agent's port may be closed while a snapshot arrives, so that time does not count.
+    // If only its agent is silent, do not count the time: the agent's port may be closed while the learner is receiving
+    // a snapshot.
     if (position === undefined) return { ...watch, stalledMs: before.stalledMs };
     const hasAdvanced = appliedIndex > before.appliedIndex || snapshotBytes > before.snapshotBytes;
     if (hasAdvanced) return { ...watch, stalledMs: 0 };
@@ -67,7 +78,10 @@ export function getStepBackMs(failures: number): number {
   return failures === 0 ? 0 : Math.min(STEP_BACK_MS.min * 2 ** (failures - 1), STEP_BACK_MS.max);
 }
 
-/** One voter of several may have a fault of its own, so a majority of the witnesses decides. */
+/**
+ * Returns why the learner counts as unreachable, or undefined if it does not. A single voter may have a fault of its
+ * own, so a majority of those that reported decides.
+ */
 function explainUnreached(calls: readonly Call[]): string | undefined {
   const failed = calls.filter(({ failure }) => failure !== undefined);
   if (calls.length === 0) return "no voter has confirmed that it reaches its peer port";
