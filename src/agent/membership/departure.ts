@@ -126,8 +126,8 @@ export class Departure {
       for (;;) {
         const decision = this.#decide(goal, await this.#cluster.roster());
         const nowMs = this.#clock.now();
-        refusedAtMs = decision.type === "refuse" ? (refusedAtMs ?? nowMs) : undefined;
-        if (decision.type === "refuse" && nowMs - (refusedAtMs ?? nowMs) >= CERTAIN_MS)
+        refusedAtMs = decision.type === "reject" ? (refusedAtMs ?? nowMs) : undefined;
+        if (decision.type === "reject" && nowMs - (refusedAtMs ?? nowMs) >= CERTAIN_MS)
           throw new RefusedError("removal_refused", decision.reason);
         // Postpone the point of urgency, so that a long wait for a replacement does not use up the time for handing
         // over the leadership.

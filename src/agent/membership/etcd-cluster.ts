@@ -137,13 +137,11 @@ export class EtcdCluster implements OpenCluster {
     if (this.#link !== undefined && this.#link.failure === undefined) return this.#link;
     this.#link?.connection.close();
     const { id: clusterId, peerUrls: given, listed } = this.#location;
+    const isRetry = this.#attempts > 0;
+    this.#attempts++;
     // Add the URLs from the discovery service only from the second attempt on, so that a slow service cannot delay a
     // machine that finds the cluster without it.
-    const peerUrls = [
-      ...peerUrlsOf(this.#members),
-      ...given,
-      ...(this.#attempts++ > 0 ? ((await listed?.()) ?? []) : []),
-    ];
+    const peerUrls = [...peerUrlsOf(this.#members), ...given, ...(isRetry ? ((await listed?.()) ?? []) : [])];
     const search = {
       clusterId,
       peerUrls,

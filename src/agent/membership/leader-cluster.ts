@@ -121,7 +121,10 @@ export class LeaderCluster implements ShrinkingCluster {
         `no member that has a leader answers: ${reasons}`,
       );
     });
-    for (const attempt of attempts) void attempt.then((it) => it === first || this.#drop(it), Boolean);
+    const dropUnlessFirst = (connection: MemberConnection): void => {
+      if (connection !== first) this.#drop(connection);
+    };
+    for (const attempt of attempts) void attempt.then(dropUnlessFirst, () => undefined);
     this.#link = new MemberLink(first);
   }
 

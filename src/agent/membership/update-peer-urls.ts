@@ -60,7 +60,7 @@ export async function updatePeerUrls(
     const decision = decideMove(self, members);
     if (decision.type === "stay") return;
     isDue = true;
-    if (decision.type === "refuse") throw new RefusedError("member_moved", decision.reason);
+    if (decision.type === "reject") throw new RefusedError("member_moved", decision.reason);
     if (decision.type !== "update") throw new EnvironmentError("member_moved", decision.reason);
     await checkNewUrls(search, self.peerUrls);
     await connection.call(Cluster.MemberUpdate, self, deadline());

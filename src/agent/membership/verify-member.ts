@@ -126,10 +126,14 @@ async function agreedMembers(
  */
 async function candidatesAmong(members: readonly Member[], search: Search): Promise<readonly Member[]> {
   const first = await search.probe.traffic(members);
-  const rank = ({ id }: Member): number =>
-    id === search.failedId ? -1 : first.get(id)?.isLeader ? 2 : Number(id === search.leaderId);
+  const rank = ({ id }: Member): number => {
+    if (id === search.failedId) return -1;
+    if (first.get(id)?.isLeader) return 2;
+    return id === search.leaderId ? 1 : 0;
+  };
   const voters = votersOf({ members }).toSorted((a, b) => rank(b) - rank(a));
-  for (let poll = 0, now = first; ; poll++) {
+  let now = first;
+  for (let poll = 0; ; poll++) {
     const heard = voters.filter(({ id }) => {
       const witnesses = [...first].filter(([witness]) => witness !== id);
       const counted = witnesses.map(([witness, { receivedBytes }]) => [

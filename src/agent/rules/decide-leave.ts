@@ -31,7 +31,7 @@ export interface Leaver {
 
 export type LeaveDecision =
   | { readonly type: "done" }
-  | { readonly type: "wait" | "refuse"; readonly reason: string }
+  | { readonly type: "wait" | "reject"; readonly reason: string }
   /** Wait, because the cluster already has fewer copies of its data than it should. */
   | { readonly type: "hold"; readonly reason: string; readonly advice: string }
   | { readonly type: "remove" | "elect"; readonly member: Member };
@@ -57,7 +57,7 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(byName);
   const [successor] = healthy;
   if (successor === undefined || healthy.length <= others.length / 2)
-    return { type: "refuse", reason: whyNeeded(member, others, healthy) };
+    return { type: "reject", reason: whyNeeded(member, others, healthy) };
   // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
   // that promotion.
   const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);

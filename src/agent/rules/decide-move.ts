@@ -6,7 +6,7 @@ import { hasMoved } from "./decide-restart.ts";
 export type MoveDecision =
   | { readonly type: "stay" }
   | { readonly type: "update"; readonly from: readonly string[] }
-  | { readonly type: "wait" | "refuse"; readonly reason: string };
+  | { readonly type: "wait" | "reject"; readonly reason: string };
 
 const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 
@@ -28,7 +28,7 @@ export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: reado
     to.some((url) => pattern.test(url)) && !from.some((url) => pattern.test(url));
   if (gains(LOCAL) || gains(/^http:/))
     return {
-      type: "refuse",
+      type: "reject",
       reason: `${differs}, which is local or has no TLS; correct the flag, or run \`etcdctl member update\``,
     };
   const holder = members.find((member) => member !== own && sharesUrl(member, self));

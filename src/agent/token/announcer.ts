@@ -34,7 +34,8 @@ export class Announcer {
     const shown = this.#token.announcements.find((each) => each.name === self.name && sharesUrl(each, self));
     if (news === undefined && shown === undefined) return;
     const isShown = shown?.kind === kind && shown.reason === reason && shown.agentPort === self.agentPort;
-    const pauseMs = isShown ? RENEW_MS : kind === this.#last.kind ? PAUSE_MS.other : PAUSE_MS.kind;
+    const changePauseMs = kind === this.#last.kind ? PAUSE_MS.other : PAUSE_MS.kind;
+    const pauseMs = isShown ? RENEW_MS : changePauseMs;
     if (this.#clock.now() - this.#last.atMs < Math.max(pauseMs, this.#token.retryAfterMs)) return;
     this.#last = { kind, atMs: this.#clock.now() };
     try {

@@ -196,7 +196,9 @@ export class SpaceKeeper {
 
   async #handOver(others: readonly OtherMember[]): Promise<void> {
     const successor = chooseSuccessor(others)?.member;
-    if (successor === undefined || ++this.#leaderRounds <= LEADER_ROUNDS) return;
+    if (successor === undefined) return;
+    this.#leaderRounds++;
+    if (this.#leaderRounds <= LEADER_ROUNDS) return;
     await this.#ports.maintenance.moveLeader(successor.id);
     this.#context.machine.logger.info("handed over the leadership before a defragmentation", {
       to: labelOf(successor),

@@ -35,20 +35,20 @@ test.for([
   ["a? b* c- d", "remove a"],
   ["a b* c d?", "remove a"],
   ["a b* c+", "wait learner c (3) is joining"],
-  ["a*", "refuse a (1) is the only voting member"],
-  ["a* b?", "refuse a (1) is the only voting member"],
+  ["a*", "reject a (1) is the only voting member"],
+  ["a* b?", "reject a (1) is the only voting member"],
   [
     "a b* c-",
-    "refuse without a (1), only 1 of 2 voting members would be healthy, which is no quorum; first start or remove c (3)",
+    "reject without a (1), only 1 of 2 voting members would be healthy, which is no quorum; first start or remove c (3)",
   ],
-  ["a b* c d- e-", "refuse without a (1), only 2 of 4"],
+  ["a b* c d- e-", "reject without a (1), only 2 of 4"],
 ] as const)("when the first of the members %s leaves, the step is: %s", ([members, step]) => {
   expect(decide({ id: 1n }, members)).toContain(step);
 });
 
 test("an urgent removal waits for neither a learner nor a new leader, but keeps the quorum", () => {
   expect(decide({ id: 1n }, "a* b c+", true)).toBe("remove a");
-  expect(decide({ id: 1n }, "a* b c-", true)).toMatch(/^refuse/);
+  expect(decide({ id: 1n }, "a* b c-", true)).toMatch(/^reject/);
 });
 
 test.for([
@@ -134,7 +134,7 @@ test.for([
   ["a b* c", 3, "remove a"],
   ["a b* c d", 3, "remove a"],
   ["a? b*", 3, "remove a"],
-  ["a*", 1, "refuse a (1) is the only voting member"],
+  ["a*", 1, "reject a (1) is the only voting member"],
   ["a b*", 3, "hold the cluster has 2 of 3 voting members, so without a (1) only 1 healthy member would"],
   ["a b* c?", 3, "hold the cluster has 2 of 3 voting members, so"],
   ["a b* c+", 3, "hold the cluster has 2 of 3 voting members while learner c (3) is joining"],
@@ -161,5 +161,5 @@ test.for([
 ] as const)("a removal from %s advises --force only if that would work", ([members, works]) => {
   const decision = decideLeave({ id: 1n, wantedSize: 3 }, rosterOf(members), false);
   expect("advice" in decision && decision.advice.includes("--force")).toBe(works);
-  expect(decide({ id: 1n }, members).startsWith("refuse")).toBe(!works);
+  expect(decide({ id: 1n }, members).startsWith("reject")).toBe(!works);
 });

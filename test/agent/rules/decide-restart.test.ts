@@ -126,8 +126,8 @@ test.for([
   ["http://m3:2380", "http://new:2380", "update"],
   ["http://m3:2380", "https://m3:2380", "update"],
   ["http://127.0.0.1:1", "http://127.0.0.1:2", "update"],
-  ["http://m3:2380", "http://localhost:2380", "refuse"],
-  ["https://m3:2380", "http://m3:2380", "refuse"],
+  ["http://m3:2380", "http://localhost:2380", "reject"],
+  ["https://m3:2380", "http://m3:2380", "reject"],
   ["http://m3:2380", "http://m2:2380", "wait"],
 ])("a member that is listed at %s and advertises %s decides to %s", ([listed, advertised, expected]) => {
   expect(decideMove(member(3, advertised), [member(1), member(2), member(3, listed)]).type).toBe(expected);
@@ -144,7 +144,7 @@ test("a member does not update its URLs if it is a learner, is not listed, or ha
 
 test("a member may add a URL, but no plain one unless it has one already", () => {
   const mixed = { ...member(3), peerUrls: ["https://m3:2380", "http://m3:2381"] };
-  expect(decideMove(mixed, [member(3, "https://m3:2380")]).type).toBe("refuse");
+  expect(decideMove(mixed, [member(3, "https://m3:2380")]).type).toBe("reject");
   expect(decideMove(mixed, [member(3, "http://m3:2381")])).toEqual({
     type: "update",
     from: ["http://m3:2381"],

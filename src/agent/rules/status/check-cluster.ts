@@ -52,18 +52,18 @@ function checkAnswers({ machines, failures }: ClusterView, { error }: TokenHints
       "check the join URL and the discovery service, or give a member's address to --machine",
     );
   const answers = [...failures].map(([address, { text }]) => `${address}: ${text}`).toSorted();
-  const isRejected = [...failures.values()].some(({ type }) => type === "certificate");
-  const hasOtherSecret = [...failures.values()].some(({ isOtherToken }) => isOtherToken);
-  return createFinding(
-    "no-answer",
+  const problem =
     answers.length === 0
       ? "no machine of this cluster is known"
-      : `no agent has answered (${answers.join("; ")})`,
-    isRejected
-      ? CERTIFICATE_ADVICE
-      : hasOtherSecret
-        ? OTHER_SECRET_ADVICE
-        : "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
+      : `no agent has answered (${answers.join("; ")})`;
+  if ([...failures.values()].some(({ type }) => type === "certificate"))
+    return createFinding("no-answer", problem, CERTIFICATE_ADVICE);
+  if ([...failures.values()].some(({ isOtherToken }) => isOtherToken))
+    return createFinding("no-answer", problem, OTHER_SECRET_ADVICE);
+  return createFinding(
+    "no-answer",
+    problem,
+    "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
   );
 }
 
