@@ -1,6 +1,6 @@
 /**
- * The codes of `RefusedError` and `EnvironmentError`, as a union for each module. A misspelt code does not compile. A module
- * may also use the codes of another. Pure.
+ * The codes of `RefusedError` and `EnvironmentError`. They are listed here so that a misspelt code does not compile.
+ * They are grouped by module, but a module may also use another module's codes. Pure.
  */
 export type ErrorCode = RefusalCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
 
@@ -18,7 +18,7 @@ export type RefusalCode =
   | "domain_taken"
   | "idempotency_key_spent"
   | "idempotency_key_used"
-  /** A custom token exists with another size. */
+  /** The custom token already exists with a different size. */
   | "size_fixed"
   // any request for a token
   | "token_unknown"
@@ -31,7 +31,9 @@ export type RefusalCode =
   | "share_used"
   // a member's registration
   | "value_malformed"
-  /** The ID is registered with another value, or with the same value in a complete cluster. */
+  /**
+   * The ID is already registered, either with a different value, or with the same value in a cluster that is complete.
+   */
   | "member_exists"
   | "less_protection"
   | "protection_mismatch"
@@ -42,7 +44,7 @@ export type RefusalCode =
   /** Two machines use etcd's default peer URL, which gives them the same ID and value. */
   | "defaulted_url"
   | "discovery_url_mismatch"
-  /** The other members use the other discovery protocol. */
+  /** The members that have already registered use a different discovery protocol (v2 or v3). */
   | "protocol_mismatch"
   | "too_many_members"
   // a member's deletion

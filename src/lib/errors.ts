@@ -14,12 +14,15 @@ export interface AdviceOptions extends ErrorOptions {
   readonly advice?: string | undefined;
 }
 
-/** Joins the two parts for a person. Code that needs one of them reads its field, and never cuts this text. */
+/**
+ * Joins the problem and the advice into one message for people. Code that needs only one part should read its field
+ * instead of parsing this text.
+ */
 export function formatProblem({ problem, advice }: Problem): string {
   return advice === undefined ? problem : `${problem}; ${advice}`;
 }
 
-/** Returns the two parts of a caught value as plain data. Only quorate's own errors have advice. */
+/** Returns the problem and the advice of a caught value as plain data. Only quorate's own errors have advice. */
 export function toProblem(error: unknown): Problem {
   if (error instanceof QuorateError) return { problem: error.problem, advice: error.advice };
   return { problem: messageOf(error) };

@@ -1,13 +1,14 @@
 /**
- * The time by which tokens and keys expire. Expiry cannot be undone, so a jump of the system clock is accepted only after it
- * has lasted. Until then two times are possible: the system time, and the time counted on from before the jump.
+ * The clock by which tokens and keys expire. Expiry cannot be undone, so a jump of the system clock is only accepted
+ * once it has persisted for a while. Until then, either of two times could be right: the system time, or the time that
+ * the clock would show without the jump.
  */
 
 /** All three are milliseconds since 1970, and equal unless a jump is pending. */
 export interface ClockReading {
   /** The earlier of the possible times. Tokens expire by this time. */
   readonly earliest: number;
-  /** The later of the possible times. The life of a new token starts at this time. */
+  /** The later of the possible times. A new token's lifetime is counted from this time. */
   readonly latest: number;
   /** The time without the pending jump. The next start continues from this time. */
   readonly trusted: number;

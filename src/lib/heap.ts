@@ -22,7 +22,7 @@ export class Heap<T extends HeapItem> {
     return this.#items[0];
   }
 
-  /** The item that would be on top without the top one. */
+  /** The item that comes next after `top`. */
   get second(): T | undefined {
     const [, left, right] = this.#items;
     return left !== undefined && right !== undefined && this.#isBefore(right, left) ? right : left;

@@ -4,19 +4,31 @@
 const AFTER_SCHEME = /(quorate(?:\+\w+)?:\/\/)(?:[^\s@"]{1,200}(?=@)|[0-9a-f]{8}\w*)/gi;
 /** A secret whose scheme is wrong or cut off. */
 const BEFORE_HOST = /(?:(?<!\w)\w{49,}|(?<![0-9a-f])[0-9a-f]{16,})(?=@|%40)/gi;
-/** More hex digits than a token has, unless they name a folder, as Docker's volumes do. */
+/**
+ * A secret on its own: a run of hex digits that is longer than a token. Folder names, such as those of Docker's
+ * volumes, do not match.
+ */
 const ALONE = /(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;
-/** Next to a join URL, such digits are more likely a secret that was pasted twice than a folder. */
+/**
+ * Replaces `ALONE` in text that contains a join URL. There, such digits are more likely a secret that was pasted twice
+ * than a folder name.
+ */
 const BESIDE_URL = /[0-9a-f]{49,}/gi;
-/** `--user` can be `NAME:PASSWORD`. */
+/** The flags whose value can hold a password. That includes `--user`, which can be `NAME:PASSWORD`. */
 const LOGIN_FLAG = /^--?(?:user|[\w-]*password)$/;
 
-/** For text that may contain hashes or a cluster's keys. It leaves a secret outside a URL alone. */
+/**
+ * Hides the secrets in join URLs, but not a secret that stands on its own. Use it for text that may contain hashes or
+ * etcd keys, which can look like secrets.
+ */
 export function hideUrlSecrets(text: string): string {
   return text.replaceAll(AFTER_SCHEME, "$1SECRET").replaceAll(BEFORE_HOST, "SECRET");
 }
 
-/** For text that quotes arguments, where a secret may stand in the wrong place. */
+/**
+ * Hides the secrets in join URLs, and also secrets that stand on their own. Use it for text that quotes arguments,
+ * because a user may have pasted a secret in the wrong place.
+ */
 export function hideSecrets(text: string): string {
   return hideUrlSecrets(text).replaceAll(hasJoinSecret(text) ? BESIDE_URL : ALONE, "SECRET");
 }
@@ -30,7 +42,7 @@ export function hideArguments(argv: readonly string[]): string[] {
   });
 }
 
-/** Whether the text contains a join URL, of which either the scheme or the secret may be damaged. */
+/** Whether the text contains a join URL, even if either its scheme or its secret is damaged. */
 export function hasJoinSecret(text: string): boolean {
   // Hex digits after "://USER:" are the password of an ordinary URL, such as a proxy's.
   return /quorate(?:\+\w+)?:\/\/|(?<!\w|:\/\/[^\s/:]*:)(?=\w{0,40}[0-9a-f]{24})\w{49,}(?:@|%40)/i.test(text);

@@ -1,6 +1,6 @@
 /**
- * A timeout for waiting on another machine, which does not blame that machine for a pause of this process. A plain timer
- * would, because Node runs overdue timers before it reads the input that arrived meanwhile.
+ * A timeout for waiting on another machine, which does not expire just because this process was paused. A plain timer
+ * would, because after a pause Node runs overdue timers before it reads the input that has arrived in the meantime.
  */
 import { timerMs } from "./timer-ms.ts";
 
@@ -20,7 +20,10 @@ export class IoTimeout {
     this.#wait(0);
   }
 
-  /** Starts the time again, because the other side has made progress. It has no effect after `clear` or the timeout. */
+  /**
+   * Restarts the timeout, for example because the other side has made progress. It has no effect once the timeout has
+   * been cleared or has expired.
+   */
   refresh(): void {
     this.#stop();
     if (this.#onTimeout !== undefined) this.#wait(0);

@@ -2,7 +2,7 @@
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** @returns undefined for invalid JSON and for any value other than an object. */
+/** Parses a JSON object. Returns undefined for invalid JSON and for any value other than an object. */
 export function parseJsonObject(text: string): JsonObject | undefined {
   try {
     const value: unknown = JSON.parse(text);

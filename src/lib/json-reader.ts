@@ -104,7 +104,10 @@ export class JsonReader {
     return text === "" ? rest : (text + rest).toWellFormed();
   }
 
-  /** A whole number of up to 100 digits: the time to parse a bigint grows faster than its length. */
+  /**
+   * Reads an integer of up to 100 digits. The length is limited because the time to parse a bigint grows faster than
+   * its length.
+   */
   integer(): bigint {
     const text = this.#word();
     if (!/^-?\d{1,100}$/.test(text)) throw this.#unexpected("a whole number");

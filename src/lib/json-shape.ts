@@ -17,7 +17,10 @@ export function oneOf(...allowed: readonly unknown[]): Check {
   return (value) => allowed.includes(value);
 }
 
-/** If `T` is given, the compiler demands a check for each of its fields. */
+/**
+ * Checks that a value is an object whose fields pass the given checks. If `T` is given, the compiler requires a check
+ * for each of its fields.
+ */
 export function objectWith<T>(fields: Readonly<Record<keyof T, Check>>): (value: unknown) => value is T {
   const checks = Object.entries<Check>(fields);
   return (value): value is T => isJsonObject(value) && checks.every(([name, check]) => check(value[name]));

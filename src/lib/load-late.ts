@@ -10,7 +10,10 @@ const LATE_CHUNKS = import.meta.url.endsWith(".js")
   ? readFileSync(new URL("late-chunks.json", FOLDER))
   : undefined;
 
-/** @param load An arrow function that only imports a module. The build looks for that form. */
+/**
+ * Imports a module on demand.
+ * @param load An arrow function that does nothing but import the module. The build looks for exactly that form.
+ */
 export async function loadLate<T>(load: () => Promise<T>): Promise<T> {
   if (LATE_CHUNKS === undefined) return load();
   const chunks = JSON.parse(LATE_CHUNKS.toString()) as Readonly<Record<string, string>>;

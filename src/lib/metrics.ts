@@ -31,7 +31,7 @@ interface Options {
 type Value = MetricValueWithName<string>;
 type Read = () => number | Iterable<Sample> | Promise<Iterable<Sample>>;
 
-/** A metric with more values is rendered in a turn of its own, after all metrics have been read. */
+/** A metric with more values than this is rendered in its own scheduler turn, after all metrics have been read. */
 const SHORT_METRIC_VALUES = 20;
 
 export class Metrics {
@@ -96,7 +96,10 @@ const renderings = new WeakMap<Registry, Promise<string>>();
 /** All scrapers together get the time of one client. */
 const lane = new Lane("metrics");
 
-/** Returns the text of `/metrics`. Callers share the next rendering, so none gets values from before its request. */
+/**
+ * Returns the text of `/metrics`. Concurrent callers share one rendering. It starts after their requests, so nobody
+ * gets stale values.
+ */
 export function metricsText(registry: Registry): Promise<string> {
   const next =
     renderings.get(registry) ??
@@ -110,7 +113,8 @@ export function metricsText(registry: Registry): Promise<string> {
 
 async function valuesOf(read: Read, labelNames: readonly string[]): Promise<Value[]> {
   const result = read();
-  // Without a needless `await`, all metrics of a scrape are read in the same turn, and therefore agree.
+  // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with
+  // each other.
   const samples = result instanceof Promise ? await result : result;
   if (typeof samples === "number") return [{ labels: {}, value: samples }];
   const values = new Map<string, Value>();

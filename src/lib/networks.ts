@@ -22,14 +22,14 @@ export class Networks {
       this.#subnets.addSubnet(address, prefix, familyOf(address));
   }
 
-  /** Accepts every spelling that `plainAddress` normalises. */
+  /** Whether the address is in one of the networks. It accepts every form that `normalizeAddress` handles. */
   has(address: string): boolean {
     const plain = plainAddress(address);
     return isIP(plain) !== 0 && this.#subnets.check(plain, familyOf(plain));
   }
 }
 
-/** @throws UsageError unless it is `ADDRESS` or `ADDRESS/PREFIX`. */
+/** Parses `ADDRESS` or `ADDRESS/PREFIX`. @throws UsageError for anything else. */
 export function parseNetwork(text: string): { readonly address: string; readonly prefix: number } {
   const [address = "", length, ...more] = text.includes("/") ? text.split("/") : [plainAddress(text)];
   const bits = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;

@@ -15,7 +15,7 @@ export interface ServiceRecord {
 }
 
 export interface NameResolver {
-  /** @throws if the lookup fails or finds no record. */
+  /** Looks up SRV records. @throws if the lookup fails or finds no record. */
   services(name: string): Promise<readonly ServiceRecord[]>;
   /** Returns at least one address, in the system's order, or throws. An IP address resolves to itself. */
   addresses(host: string): Promise<readonly string[]>;
@@ -32,7 +32,10 @@ const ANSWERS_MAX = 1024;
 let nameServers: readonly HostPort[] = [];
 const lastAnswers = new Map<string, readonly string[]>();
 
-/** Applies to all later lookups and outgoing connections of this process. An empty list restores the default. */
+/**
+ * Sets the name servers for all later lookups and outgoing connections of this process. An empty list restores the
+ * default.
+ */
 export function useNameServers(servers: readonly HostPort[]): void {
   nameServers = servers;
   lastAnswers.clear();
@@ -72,8 +75,10 @@ export async function openResolver(options = nameServers.length > 0 ? QUERY_OPTI
 }
 
 /**
- * Asks only `--name-server`. All machines get the same order, with IPv4 first as in Go.
- * @returns an empty list if the server does not have the host. @throws if it fails or does not answer.
+ * Resolves a host with the servers of `--name-server` only. The result is sorted, with IPv4 first as in Go, so that all
+ * machines get the same order.
+ * @returns an empty list if the server does not know the host.
+ * @throws if the server fails or does not answer.
  */
 export async function servedAddresses(host: string): Promise<readonly string[]> {
   if (nameServers.length === 0 || isIP(host) !== 0 || host === "localhost") return [];
@@ -85,8 +90,8 @@ export async function servedAddresses(host: string): Promise<readonly string[]> 
 }
 
 /**
- * Answers from the previous lookup, and refreshes it for the next one. Peers therefore reconnect without delay while
- * the name server is down, and after their token has expired.
+ * Returns the result of the previous lookup if there is one, and refreshes it in the background. Peers can therefore
+ * reconnect without delay while the name server is down, or after their token has expired.
  */
 async function remembered(key: string, ask: () => Promise<readonly string[]>): Promise<readonly string[]> {
   if (nameServers.length === 0) return [];
@@ -118,7 +123,7 @@ export function socketLookup(): LookupFunction | undefined {
     });
 }
 
-/** Returns the end of the message for a failed SRV lookup. */
+/** Returns the advice that ends the error message of a failed SRV lookup. */
 export function nameServerAdvice(): string {
   const given = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
   return given === ""

@@ -1,6 +1,9 @@
 /** Quotes untrusted text in a command that a person will paste. Pure. */
 
-/** Returns one word for a POSIX shell or zsh, which would expand a leading `=`. */
+/**
+ * Quotes text, if necessary, so that a POSIX shell or zsh reads it as one word. A leading `=` needs quotes because zsh
+ * would expand it.
+ */
 export function shellQuoted(text: string): string {
   return /^(?!=)[\w.,:=/%-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

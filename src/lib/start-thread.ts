@@ -14,12 +14,13 @@ export function isUpgraded(): boolean {
   return identifyOwnFile() !== INSTALLED;
 }
 
-/** Check `isUpgraded` first. The first two parameters are those of `locateSibling`. */
+/** Starts a worker thread. Check `isUpgraded` first. `callerUrl` and `name` are passed to `locateSibling`. */
 export function startThread(callerUrl: string, name: string, options: WorkerOptions): Worker {
   return new Worker(locateSibling(callerUrl, name), { env: withCompileCache(process.env), ...options });
 }
 
 /**
+ * Returns the URL of a file in the caller's folder.
  * @param callerUrl `import.meta.url` of the caller.
  * @param name The file's name without the extension, which is .ts in the sources and .js in the build.
  */
@@ -27,7 +28,10 @@ export function locateSibling(callerUrl: string, name: string): URL {
   return new URL(callerUrl.replace(/[^/]+(\.\w+)(\?.*)?$/, `${name}$1`));
 }
 
-/** A thread or a child uses the compile cache only if its environment names it, and compiling would dominate its start-up. */
+/**
+ * Adds the compile cache to an environment. A thread or a child process only uses the cache if its environment names
+ * it, and without the cache, compiling would dominate its start-up time.
+ */
 export function withCompileCache(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   // getCompileCacheDir returns the subfolder for this version of Node, so we pass its parent.
   const compiled = getCompileCacheDir();

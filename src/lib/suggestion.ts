@@ -3,7 +3,7 @@
 /** Returns the advice `did you mean --max-size?` if a known name is at most two edits away. */
 export function suggestion(prefix: string, name: string, known: Iterable<string>): string | undefined {
   let best = "";
-  // Any two letters are two edits from any other two.
+  // A name of one or two letters may differ by only one edit, because two edits would turn it into any other such name.
   let bestDistance = Math.min(3, Math.max(2, name.length));
   for (const candidate of known) {
     const distance = editDistance(name, candidate);

@@ -6,12 +6,15 @@ import { ExpiryClock } from "./expiry-clock.ts";
 import { type Logger, silentLogger } from "./log/logger.ts";
 
 const TOLERANCE_MS = 1000;
-/** Short, because v2 locks and JWTs outlive their time by this much after a real correction of the clock. */
+/**
+ * How long a jump must persist before it is accepted. It is short because, after a real correction of the clock, v2
+ * locks and JWTs can expire this much too late.
+ */
 const JUMP_SETTLES_MS = 60_000;
 
 let jumpLogger = silentLogger;
 
-/** One for the process, like the system clock. */
+/** The process has a single instance, just as it has a single system clock. */
 export const wallClock = new ExpiryClock({
   systemNow: () => Date.now(),
   monotonicNow: () => performance.now(),
@@ -28,7 +31,7 @@ export const wallClock = new ExpiryClock({
     ),
 });
 
-/** Applies to all later jumps in this process. Until then, none is logged. */
+/** Logs all later clock jumps in this process to `logger`. Until this is called, jumps are not logged. */
 export function logClockJumps(logger: Logger): void {
   jumpLogger = logger;
 }

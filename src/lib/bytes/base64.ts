@@ -5,7 +5,10 @@
 
 import { bytesOfLatin1 } from "./latin1.ts";
 
-/** Declared here because pure files compile without platform types. Alone, it would accept spaces and missing padding. */
+/**
+ * Declared here because pure files compile without platform types. `atob` accepts spaces and missing padding, so the
+ * input is checked first.
+ */
 declare const atob: (digits: string) => string;
 
 /** Returns undefined for invalid base64. */

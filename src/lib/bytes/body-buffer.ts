@@ -1,6 +1,6 @@
 /** Collects the chunks of a body. Small chunks are merged, because each one costs about 200 bytes besides its content. */
 
-/** Chunks are merged in groups of this many, if a group has at most `MERGED_BYTES_MAX`. */
+/** Every `GROUP_CHUNKS` chunks are merged into one, unless together they are larger than `MERGED_BYTES_MAX`. */
 const GROUP_CHUNKS = 64;
 const MERGED_BYTES_MAX = 256 * 1024;
 

@@ -4,7 +4,10 @@ import { crc32c } from "@node-rs/crc32";
 /** Shorter inputs are buffered, because a call to crc32c costs more than hashing a few bytes. */
 const BUFFER_BYTES = 64 * 1024;
 
-/** A CRC is a polynomial over GF(2) whose highest bit stands for x^0. These are the generator, and x^8. */
+/**
+ * A CRC is a polynomial over GF(2) whose highest bit stands for x^0. `GENERATOR` is the CRC-32C polynomial, and
+ * `ONE_BYTE` is x^8.
+ */
 const GENERATOR = 0x82f6_3b78;
 const ONE_BYTE = 0x0080_0000;
 

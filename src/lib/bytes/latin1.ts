@@ -13,8 +13,10 @@ const SHORT = 64;
 const characters = String.fromCharCode as (...codes: readonly (number | undefined)[]) => string;
 
 /**
- * Converts sixteen bytes at a time. V8 keeps a concatenation of 13 or more characters as a rope, and must copy it when
- * the string is hashed, as every key is.
+ * Converts `bytes[from, to)` to a string with one character per byte.
+ *
+ * Short input is converted sixteen bytes at a time, so that it needs few concatenations. V8 keeps a concatenation of 13
+ * or more characters as a rope, and has to copy the rope when the string is hashed, which happens to every key.
  */
 export function latin1Of(bytes: Uint8Array, from = 0, to = bytes.length): string {
   let text = "";
@@ -53,7 +55,7 @@ function sixteen(b: Uint8Array, at: number): string {
   );
 }
 
-/** A character above U+00FF yields its lowest eight bits. */
+/** Converts a string to one byte per character. A character above U+00FF is cut to its lowest eight bits. */
 export function bytesOfLatin1(text: string): Uint8Array {
   const { length } = text;
   const bytes = new Uint8Array(length);

@@ -18,12 +18,18 @@ export function textOfRaw(bytes: Uint8Array, start = 0, end = bytes.length): str
   return decodeReplacing(bytes, start, end, (byte) => ESCAPE + byte);
 }
 
-/** Decodes text as Go does: each byte that is not UTF-8 becomes one U+FFFD, where TextDecoder makes one of several bytes. */
+/**
+ * Decodes text as Go does: each invalid byte becomes its own U+FFFD. TextDecoder may replace several invalid bytes with
+ * a single U+FFFD.
+ */
 export function decodeLikeGo(bytes: Uint8Array): string {
   return decodeReplacing(bytes, 0, bytes.length, () => 0xfffd);
 }
 
-/** @param replace Returns the code unit for a byte that is not UTF-8. */
+/**
+ * Decodes `bytes[start, end)` as UTF-8, and replaces each invalid byte.
+ * @param replace Returns the code unit that stands in for an invalid byte.
+ */
 function decodeReplacing(
   bytes: Uint8Array,
   start: number,
@@ -73,7 +79,10 @@ function lengthOf(first: number): number {
 /** The smallest code point for each sequence length. Overlong encodings are invalid (RFC 3629 §3). */
 const CODE_POINT_MIN = [0, 0, 0x80, 0x800, 0x10000];
 
-/** Returns undefined for invalid UTF-8. It avoids TextDecoder, because a client may send a million invalid bytes. */
+/**
+ * Decodes one UTF-8 sequence, or returns undefined if it is invalid. Calling TextDecoder for each sequence would be too
+ * slow, because a client may send a million invalid bytes.
+ */
 function characterAt(bytes: Uint8Array, at: number, length: number): number | undefined {
   const first = bytes[at] ?? 0;
   if (length === 1) return first < 0x80 ? first : undefined;

@@ -20,7 +20,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Up to this length, appending characters one by one is faster than calling the decoder. */
 const SHORT_BYTES = 48;
 
-/** A lone surrogate becomes U+FFFD. */
+/** Encodes text as UTF-8. A lone surrogate becomes U+FFFD. */
 export function utf8Encode(text: string): Uint8Array {
   return encoder.encode(text);
 }

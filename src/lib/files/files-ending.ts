@@ -2,7 +2,10 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
-/** Returns their paths, or an empty list for an unreadable folder. Opening a file there later reports the cause. */
+/**
+ * Returns the paths of the files in `folder` whose names end with `end`. If the folder cannot be read, the list is
+ * empty, and the caller learns the cause when it opens a file there.
+ */
 export function filesEnding(end: string, folder: string): string[] {
   let names: string[];
   try {

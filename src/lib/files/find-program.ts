@@ -8,7 +8,11 @@ export function findProgram(name: string): string | undefined {
   return folders.map((folder) => resolve(folder, name)).find(isExecutable);
 }
 
-/** @param otherwise The alternative to installing the program. @throws EnvironmentError program_missing */
+/**
+ * Like `findProgram`, but throws if the program is not found.
+ * @param otherwise What the user can do instead of installing the program. It becomes part of the advice.
+ * @throws EnvironmentError program_missing
+ */
 export function requireProgram(name: string, otherwise: string): string {
   const path = findProgram(name);
   if (path !== undefined) return path;

@@ -2,8 +2,9 @@ import { existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 
 /**
- * Creates a directory and its missing parents, by default for their owner only. Node's own recursive mode never returns
- * if an existing parent answers ENOENT, as `/proc` does.
+ * Creates a directory and its missing parents, by default accessible only to their owner. Node's `recursive` option is
+ * not used, because it never returns if creating a directory in an existing parent fails with ENOENT, as it does in
+ * `/proc`.
  */
 export function makeDirectory(path: string, mode = 0o700): void {
   const parent = dirname(path);

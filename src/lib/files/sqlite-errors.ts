@@ -21,16 +21,19 @@ const FAILURES = [
 
 interface CallerAdvice {
   readonly code: ErrorCode;
-  /** Continues the shared text of the problem. */
+  /** Appended to the shared description of the problem. */
   readonly detail?: string;
-  /** Continues the shared advice, if this kind of failure has any. */
+  /** Appended to the shared advice, if this kind of failure has any. */
   readonly advice?: string;
 }
 
 /** The caller's stable error code and its own words for each kind of failure. */
 export type SqliteAdvice = { readonly [kind in (typeof FAILURES)[number][0]]?: CallerAdvice };
 
-/** @returns undefined if `advice` does not cover the error. A violated constraint, for example, is our own bug. */
+/**
+ * Describes an SQLite or file system error for the operator. Returns undefined if `advice` does not cover the error. A
+ * violated constraint, for example, is a bug in quorate and not something that the operator can fix.
+ */
 export function explainSqliteError(
   error: unknown,
   advice: SqliteAdvice,

@@ -1,4 +1,7 @@
-/** A program that imports quorate from a clone gets the build, which does not follow an edit or a `git pull`. */
+/**
+ * Detects an outdated build. A program that imports quorate from a clone runs the built files, which are not rebuilt
+ * after an edit or a `git pull`.
+ */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { PACKAGE_FOLDER } from "./package-folder.ts";

@@ -8,7 +8,9 @@ import { syncDirectory } from "./sync-directory.ts";
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
 
-/** @returns the name that an unfinished file was going to get, or undefined for any other file. */
+/**
+ * Returns the final name that a temporary file was going to get, or undefined if `name` is not a temporary file's name.
+ */
 export const temporaryTarget = (name: string): string | undefined => /^tmp[\w-]{8}-(.+)$/.exec(name)?.[1];
 
 /** Large files are synced in steps, so that one long final sync does not stall the WAL. */
@@ -16,7 +18,10 @@ const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 /** Smaller chunks, such as those from a socket, are joined, because each write is a round trip to a thread. */
 const WRITE_BYTES = 512 * 1024;
 
-/** Reads the complete file under its temporary name, and rejects if it must not get its real one. */
+/**
+ * Verifies the complete file while it still has its temporary name. If the promise rejects, the file is deleted instead
+ * of renamed.
+ */
 export type FileCheck = (temporaryPath: string) => Promise<void>;
 
 interface WriteHooks {
@@ -68,7 +73,7 @@ async function writeAll(
     await attempt(path, file.appendFile(chunk));
     unsynced += chunk.length;
     if (unsynced < SYNC_EVERY_BYTES) continue;
-    // The disk works on one step while the next one arrives.
+    // Do not wait for the new sync, so that the disk can work on it while more data arrives.
     await syncing;
     syncing = attempt(path, file.datasync());
     // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
@@ -78,7 +83,10 @@ async function writeAll(
   await syncing;
 }
 
-/** Neither the chunks nor the results need to outlive the request for the next one. */
+/**
+ * Joins small chunks into larger ones. Each result is only valid until the next one is requested, and the source may
+ * reuse its own chunks in the same way.
+ */
 async function* joinChunks(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {

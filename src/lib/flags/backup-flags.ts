@@ -10,7 +10,7 @@ export const NO_BACKUPS = "none";
 /** A directory or `s3://BUCKET/PREFIX`. The default is empty. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
-    // Some servers resolve these when they store an object, but not when they list it.
+    // Some servers resolve "." and ".." when they store an object, but not when they list objects.
     if (/^s3:.*\/\.\.?(?:\/|$)/.test(given))
       throw new Error('expected a prefix without "." or ".." as a folder');
     if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;

@@ -1,4 +1,7 @@
-/** The TLS files for a discovery service, which have etcd's names in every command. Pure. */
+/**
+ * The flags that name the TLS files for connecting to a discovery service. Every command uses etcd's names for them.
+ * Pure.
+ */
 import { UsageError } from "../errors.ts";
 import { type FlagValues, text } from "./flags.ts";
 
@@ -10,7 +13,10 @@ export const DISCOVERY_TLS_FLAGS = {
 
 export type DiscoveryTlsValues = FlagValues<typeof DISCOVERY_TLS_FLAGS>;
 
-/** @returns the paths, each empty if it is not set. @throws UsageError if only one of certificate and key is set. */
+/**
+ * Returns the paths of the TLS files. A path is empty if its flag is not set.
+ * @throws UsageError if only one of the certificate and the key is set.
+ */
 export function discoveryTls(values: DiscoveryTlsValues): Record<"caFile" | "certFile" | "keyFile", string> {
   const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
   if ((certFile === "") !== (keyFile === ""))

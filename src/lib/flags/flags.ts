@@ -31,7 +31,10 @@ export interface Flag<T> {
   readonly short?: string;
   /** Earlier names, newest first. They are never shown, but still work as flags and as variables. */
   readonly formerNames?: readonly string[];
-  /** Another name whose variable is not read, because that configures another command. */
+  /**
+   * A second name for the command line. Its environment variable is not read, because that variable configures another
+   * command.
+   */
   readonly alias?: string;
   /** Replaces the command's prefix, for a flag that shares another program's variable. */
   readonly variablePrefix?: string;
@@ -72,7 +75,7 @@ export function flagsOf<G extends FlagGroups>(groups: G): MergedGroups<G> {
   return Object.assign({}, ...Object.values(groups)) as MergedGroups<G>;
 }
 
-/** A switch never takes the next argument as its value. */
+/** Whether the flag is a switch, which never takes the next argument as its value. */
 export function isSwitch(flag: Flag<unknown>): boolean {
   return flag.placeholder === "";
 }
@@ -97,7 +100,9 @@ export function withVariablePrefix<F extends FlagTable>(variablePrefix: string, 
   ) as F;
 }
 
-/** Names the values of a flag that is checked later, as etcd and etcdctl do. */
+/**
+ * Adds values for completion without enforcing them. It is for flags that etcd and etcdctl only validate after parsing.
+ */
 export function withChoices<T>(choices: readonly string[], flag: Flag<T>): Flag<T> {
   return { ...flag, choices };
 }
@@ -111,7 +116,7 @@ export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
 }
 
-/** Adds a second name that works only on the command line. Use `formerly` if its variable must also work. */
+/** Adds a second name that works only on the command line. Use `withFormerName` if its variable must also work. */
 export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
   return { ...flag, alias };
 }
@@ -210,7 +215,10 @@ export function formatDuration(ms: number): string {
   return out;
 }
 
-/** One of a few words. @param rejection Returns a text to put before the expected words in an error. */
+/**
+ * A flag whose value is one of a few words.
+ * @param describeInvalid Returns the start of the error message for an invalid value. The expected words follow it.
+ */
 export function choice<const T extends string>(
   help: string,
   options: readonly T[],

@@ -23,7 +23,7 @@ export function parseUrls(list: string): readonly ListenUrl[] {
   return [...urls.values()].toSorted((a, b) => (a.text < b.text ? -1 : a.text > b.text ? 1 : 0));
 }
 
-/** @throws Error with etcd's message. */
+/** Parses one URL to listen on or to advertise. @throws Error with etcd's message. */
 export function parseUrl(given: string): ListenUrl {
   const { scheme, host, path, text } = split(given);
   if (scheme === "unix" || scheme === "unixs") return { scheme, host: `${host}${path}`, port: 0, text };

@@ -1,4 +1,4 @@
-/** Kinds of flags that accept the same values, and fail with the same texts, as those of etcd and etcdctl. Pure. */
+/** Kinds of flags that accept the same values as etcd and etcdctl, and fail with the same error messages. Pure. */
 import { parseGoDuration } from "../go/duration.ts";
 import { quoted } from "../go/quote.ts";
 import { choice, type Flag, type IntegerType, text } from "./flags.ts";
@@ -47,7 +47,10 @@ export function goDecimal(help: string, fallback = 0): Flag<number> {
   return { ...goInteger(help, fallback, "int64"), parse: parseGoDecimal };
 }
 
-/** @throws Error with the message of Go's `strconv.ParseInt`, also for a value beyond JavaScript's safe integers. */
+/**
+ * Parses a signed decimal integer.
+ * @throws Error with the message of Go's `strconv.ParseInt`, also for a value beyond JavaScript's safe integers.
+ */
 export function parseGoDecimal(given: string): number {
   const isDecimal = /^[+-]?\d+$/.test(given);
   if (isDecimal && Number.isSafeInteger(Number(given))) return Number(given);
@@ -56,13 +59,16 @@ export function parseGoDecimal(given: string): number {
   );
 }
 
-/** The value is in milliseconds. */
+/** A duration in Go's notation, such as `1h30m`. The parsed value is in milliseconds. */
 export function goDuration(help: string, shown: string): Flag<number> {
   const fallback = parseGoDuration(shown);
   return { type: "time.Duration", help, fallback, shown, placeholder: "DURATION", parse: parseGoDuration };
 }
 
-/** @param rejection Returns etcd's error text, which quotes the value for some flags only. */
+/**
+ * A flag whose value is one of a few words.
+ * @param describeInvalid Returns etcd's error message, which quotes the value for some flags but not for others.
+ */
 export function goChoice<const T extends string>(
   help: string,
   options: readonly T[],

@@ -77,13 +77,13 @@ export interface CommandLine {
   readonly isHelp: boolean;
 }
 
-/** A flag as one argument names it. `text` is undefined if the argument does not include the value. */
+/** One use of a flag on the command line. `text` is undefined if the value is not part of the same argument. */
 interface Occurrence extends NamedFlag {
   readonly text: string | undefined;
   readonly letters?: string;
 }
 
-/** @throws The dialect's error. */
+/** Splits a command line into parsed flags and positional arguments. @throws The dialect's error. */
 export function readCommandLine(flags: FlagTable, argv: readonly string[], dialect: Dialect): CommandLine {
   const unread = [...argv];
   const texts = new Map<string, string>();
@@ -147,7 +147,8 @@ function parseValue(
   variable?: string,
 ): unknown {
   const flag = must(flags[name], () => `--${name} is not declared`);
-  // Any other value may end up in a log, a file's name or a request.
+  // Only flags that expect a join URL may be given one, because other values can end up in a log, a file name or a
+  // request.
   if (hasJoinSecret(text) && name !== "discovery" && flag.placeholder !== "JOIN_URL")
     throw new UsageError(
       `${variable ?? `--${name}`} must not be set to a join URL, because that would reveal its secret`,

@@ -20,7 +20,7 @@ export const SECRET_VARIABLES: ReadonlySet<string> = new Set([
   EAB_KEY_VARIABLE,
 ]);
 
-/** `findJoinUrl` applies it. */
+/** `findJoinUrl` reads the file that this flag names. */
 export const SECRET_FLAGS = {
   "secret-file": {
     ...text(`file with the join URL, which can also be in ${JOIN_URL_VARIABLE}`, "", "FILE"),
@@ -28,7 +28,10 @@ export const SECRET_FLAGS = {
   },
 };
 
-/** Parses a flag that selects a cluster. A script's unset variable must not select the cluster of the environment. */
+/**
+ * Rejects an empty value for a flag that selects a cluster. Otherwise, a script that passes an unset variable would
+ * silently act on the cluster that the environment names.
+ */
 export function rejectEmpty(given: string): string {
   if (given === "") throw new Error("it is empty; give it a value, or leave the flag out");
   return given;

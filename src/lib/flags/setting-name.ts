@@ -1,8 +1,11 @@
-/** Lets a message name a setting as its reader wrote it: as a flag of a command, or as an option of the API. Pure. */
+/**
+ * Lets a message name a setting the way that the user wrote it: as a command-line flag, or as an option of the API.
+ * Pure.
+ */
 
 let isCommand = false;
 
-/** Applies to all later messages of this process. */
+/** Makes all later messages of this process name flags instead of API options. */
 export function useFlagNames(): void {
   isCommand = true;
 }

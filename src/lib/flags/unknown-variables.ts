@@ -16,7 +16,10 @@ import { SECRET_VARIABLES } from "./secret-flags.ts";
 export const SERVICE_LINK_VARIABLE =
   /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
 
-/** @param tables The flags of all commands that may share the environment. */
+/**
+ * Returns the variables that start with `prefix` but set no flag.
+ * @param tables The flags of all commands that may share the environment.
+ */
 export function unknownVariables(
   environment: Environment,
   tables: readonly FlagGroups[],
@@ -29,7 +32,7 @@ export function unknownVariables(
     .filter((name) => !known.has(name) && !SECRET_VARIABLES.has(name) && !SERVICE_LINK_VARIABLE.test(name));
 }
 
-/** Suggests a known variable if one is spelt almost the same. */
+/** Returns the warning for an unknown variable. It suggests a known variable if one is spelt almost the same. */
 export function unknownVariableWarning(
   name: string,
   tables: readonly FlagGroups[],

@@ -15,7 +15,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 /** Go counts nanoseconds in 64 bits. */
 const DURATION_MAX_MS = 2 ** 63 / 1e6;
 
-/** Source: Go `time.ParseDuration`. @throws Error with Go's message. */
+/** Parses a duration into milliseconds. Source: Go `time.ParseDuration`. @throws Error with Go's message. */
 export function parseGoDuration(given: string): number {
   const invalid = (what = "invalid"): never => {
     throw new Error(`time: ${what} duration ${JSON.stringify(given)}`);
@@ -35,7 +35,7 @@ export function parseGoDuration(given: string): number {
   return sign === "-" ? -total : total;
 }
 
-/** Rounds to whole nanoseconds. Source: Go `time.Duration.String`. */
+/** Formats milliseconds as a duration, rounded to whole nanoseconds. Source: Go `time.Duration.String`. */
 export function formatGoDuration(ms: number): string {
   if (ms < 0) return `-${formatGoDuration(-ms)}`;
   const ns = BigInt(Math.round(ms * Number(NS_PER_MS)));

@@ -7,7 +7,7 @@ const SPECIAL = /[\u0000-\u001f"\\<>&\u2028\u2029\ud800-\udfff\ufffd]/;
 // oxlint-disable-next-line no-control-regex -- as above
 const ESCAPED = /[\u0000-\u001f"\\<>&\u2028\u2029\ufffd]/g;
 
-/** The short escapes. etcd is built with a Go before 1.22, which has none for \b and \f. */
+/** The two-character escapes. etcd is built with a Go version before 1.22, which has no short escape for \b and \f. */
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',
   "\\": "\\\\",
@@ -17,8 +17,9 @@ const SHORT: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns a quoted JSON string. A lone surrogate is written as `\ufffd`. So is U+FFFD, because it usually replaces an
- * invalid UTF-8 byte, which Go keeps and writes this way.
+ * Returns a quoted JSON string. A lone surrogate is written as the escape `\ufffd`. The character U+FFFD is also
+ * written that way, because it usually stands for an invalid UTF-8 byte, and Go would keep that byte and write it as
+ * `\ufffd`.
  */
 export function goString(text: string): string {
   if (!SPECIAL.test(text)) return `"${text}"`;
@@ -31,7 +32,9 @@ const escapeOf = (c: string): string => SHORT[c] ?? `\\u${c.charCodeAt(0).toStri
 /** From this length on, a callback for each escaped character could block the event loop. */
 const LONG_TEXT = 16_384;
 
-/** Like `goString`, but lazily and in pieces, because escaping can make a text six times as long. */
+/**
+ * Like `toGoJsonString`, but yields the result lazily in pieces, because escaping can make a text six times as long.
+ */
 export function* goStringPieces(text: string): Generator<string, void, void> {
   yield '"';
   for (let from = 0; from < text.length; ) {
@@ -43,7 +46,7 @@ export function* goStringPieces(text: string): Generator<string, void, void> {
   yield '"';
 }
 
-/** Copies the UTF-8 bytes of the text, and takes the escapes from a table. */
+/** Escapes a long text by copying its UTF-8 bytes and looking up the escapes in a table. */
 function escapeLong(text: string): string {
   const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code)).map((c) =>
     SPECIAL.test(c) ? utf8Encode(escapeOf(c)) : undefined,

@@ -18,7 +18,10 @@ const PLAIN = /^[ !#-[\]-~]*$/;
 /** Letters, marks, numbers, punctuation, symbols and the ASCII space (Go `strconv.IsPrint`). */
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
-/** @param text Holds invalid UTF-8 bytes as U+DC80 to U+DCFF (see `raw-text.ts`). */
+/**
+ * Returns the text as a Go string literal in double quotes.
+ * @param text Holds invalid UTF-8 bytes as U+DC80 to U+DCFF (see `raw-text.ts`).
+ */
 export function quoted(text: string): string {
   if (PLAIN.test(text)) return `"${text}"`;
   let out = "";

@@ -1,4 +1,4 @@
-/** Shares one result among the callers of a short time. */
+/** Caches a result for a short time, so that many callers share one computation. */
 
 /** Returns a function that calls `compute` at most once in `ms`, and otherwise repeats the last result. */
 export function cachedFor<T>(ms: number, compute: () => T): () => T {

@@ -1,6 +1,7 @@
 /**
- * A token bucket for each address, and one of `NETWORK_FACTOR` times the size and rate for each network. A client may
- * spend its whole quota at once, and regains it gradually. Times are milliseconds on a clock that never jumps.
+ * Rate limits for clients. Each address has a token bucket, and so does each network, with `NETWORK_FACTOR` times the
+ * size and rate. A client may spend its whole quota at once, and regains it gradually. Times are milliseconds on a
+ * clock that never jumps.
  */
 import { LRUCache } from "lru-cache";
 import { type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
@@ -11,7 +12,10 @@ export interface ClientQuota {
   readonly burst: number;
   /** The tokens that an address regains each second. */
   readonly perSecond: number;
-  /** Beyond this number, the address or network that has been idle longest regains its whole quota. */
+  /**
+   * The most addresses, and the most networks, to remember. Beyond that, the one that has been idle longest is
+   * forgotten, and so regains its whole quota.
+   */
   readonly clientsMax: number;
 }
 
@@ -31,7 +35,10 @@ export class ClientBuckets {
     });
   }
 
-  /** Spends one token, if the client has one. @returns 0 if it had, otherwise the whole seconds until it has. */
+  /**
+   * Spends one token if the client has one.
+   * @returns 0 if a token was spent, and otherwise the whole seconds until one is available.
+   */
   take(ip: string, now: number): number {
     const seconds = this.secondsUntil(ip, now);
     if (seconds === 0) this.spend(ip, now, 1);
@@ -44,7 +51,7 @@ export class ClientBuckets {
     return Math.max(this.#addresses.secondsUntil(address, now), this.#networks.secondsUntil(network, now));
   }
 
-  /** For a client that has to wait, returns the level to name in the error. */
+  /** Returns whether it is the address or the network that has run out of tokens, so that the error can say which. */
   findEmptyLevel(ip: string, now: number): ClientLevel {
     return this.#addresses.secondsUntil(identifyClient(ip).address, now) > 0 ? "address" : "network";
   }

@@ -1,4 +1,4 @@
-/** The one notion of a client, by which turns, connections, rates and storage are counted. Pure. */
+/** Defines what counts as one client, for scheduling and for the limits on connections, rates and storage. Pure. */
 import ipaddr from "ipaddr.js";
 
 /** One machine can use many addresses, so every limit counts the network first, and then the address within it. */
@@ -18,11 +18,14 @@ export const NETWORK_FACTOR = 10;
 const CACHED_MAX = 10_000;
 const cache = new Map<string, Client>();
 
-/** @param ip An IP address. Any other text, such as a name for work without a client, is a network of its own. */
+/**
+ * Returns the network and the address under which a client is counted.
+ * @param ip An IP address. Any other text, such as a name for work without a client, counts as a network of its own.
+ */
 export function identifyClient(ip: string): Client {
   const cached = cache.get(ip);
   if (cached !== undefined) return cached;
-  // An address from a header is a substring, which keeps the whole header in memory. A copy does not.
+  // An address from a header is a substring, so caching it would keep the whole header in memory. Cache a copy instead.
   const copy = ip.split("").join("");
   const client = parseClient(copy);
   if (cache.size === CACHED_MAX) cache.clear();
@@ -30,11 +33,17 @@ export function identifyClient(ip: string): Client {
   return client;
 }
 
-/** Three groups as a socket prints them. The third is not 0, so the zeros that follow are the ones to abbreviate. */
+/**
+ * Matches the first three groups of an IPv6 address as a socket prints it. The third group must not be 0, because then
+ * appending `::` gives the canonical form of the /48.
+ */
 const IPV6_NETWORK = /^(?:(?:0|[1-9a-f][\da-f]{0,3}):){2}[1-9a-f][\da-f]{0,3}:/;
 const IPV4_NETWORK = /^(?:::ffff:)?(\d+\.\d+\.\d+\.)\d+$/;
 
-/** Returns the network of a socket's address. Forged UDP sources would defeat the cache, so it avoids the parser. */
+/**
+ * Returns the network of a socket's address. It avoids the slow parser where it can, because a flood of forged UDP
+ * source addresses would make the cache useless.
+ */
 export function identifyNetwork(ip: string): string {
   const ipv4 = IPV4_NETWORK.exec(ip)?.[1];
   if (ipv4 !== undefined) return `${ipv4}0/24`;

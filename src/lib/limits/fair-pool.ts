@@ -1,13 +1,17 @@
 /**
- * Knows who holds the most of something that all clients share, such as connections. When it runs out, that client gives
- * one up. Rejecting the newcomer instead would let a few networks lock all others out, each within its own share. Pure.
+ * Tracks which client holds the most of a shared resource, such as connections. When the resource runs out, that client
+ * has to give one up. Rejecting the new client instead would let a few networks lock everyone else out, even though
+ * each stays within its own limit. Pure.
  */
 import { Heap } from "../heap.ts";
 import { identifyClient } from "./client.ts";
 
 interface Holder {
   readonly name: string;
-  /** If two holders have the same count, the earlier one gives way, so a new network always gets room. */
+  /**
+   * Breaks ties: if two holders have the same count, the earlier one loses an item, so that a new network always gets
+   * room.
+   */
   readonly arrival: number;
   count: number;
   heapIndex: number;
@@ -90,7 +94,7 @@ export class FairPool<T> {
   }
 }
 
-/** Moves a holder to its new place in the order, or forgets it if it holds nothing. */
+/** Updates a holder's count and its position in the heap. A holder that has no items left is removed. */
 function recount<H extends Holder>(holder: H, change: number, order: Heap<H>, byName: Map<string, H>): void {
   holder.count += change;
   if (holder.count > 0) {

@@ -6,7 +6,10 @@ import { Heap } from "../heap.ts";
 
 /** An idle user saves up at most this much time, which puts its next request ahead of all busy users. */
 const CREDIT_MS = 20;
-/** Beyond its credit, a network waits for all busy ones. This covers a cluster's bootstrap and a garbage collection. */
+/**
+ * The credit with `trustsNewcomers`, where the users are networks. Once a network has spent its credit, it waits behind
+ * all busy networks, so the credit must cover a cluster's bootstrap and a garbage collection.
+ */
 const TRUSTED_CREDIT_MS = 200;
 
 export class FairUser {
@@ -19,20 +22,28 @@ export class FairUser {
 
 export class FairQueue<T extends FairUser> {
   readonly #waiting = new Heap<T>((a, b) => ((a.usedMs ?? 0) - (b.usedMs ?? 0) || a.arrival - b.arrival) < 0);
-  /** The waiting users that have saved up time. Only kept with `trustsNewcomers`, where they all go before the others. */
+  /**
+   * The waiting users that have credit. They go before all others. The set is only maintained with `trustsNewcomers`.
+   */
   readonly #withCredit = new Set<T>();
-  /** The time that a user would have got if it had always been waiting. With `trustsNewcomers`, it follows the busy user that is last. */
+  /**
+   * The queue's virtual clock: the time that a user would have received if it had always been waiting. With
+   * `trustsNewcomers`, it follows the busy user that has used the least.
+   */
   #clockMs = 0;
   #arrivals = 0;
   readonly #trustsNewcomers: boolean;
   readonly #creditMs: number;
   readonly #newcomerCreditMs: number;
 
-  /** With `trustsNewcomers`, a new user counts as one that has been idle. Set it if users cannot change their identity. */
+  /**
+   * With `trustsNewcomers`, a new user starts with full credit, as if it had been idle. Set it only if users cannot
+   * change their identity.
+   */
   constructor({ trustsNewcomers = false } = {}) {
     this.#trustsNewcomers = trustsNewcomers;
     this.#creditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS;
-    // With half of the credit, reconnecting does not overtake a user that has used little.
+    // Otherwise a new user gets half of the credit, so that a client cannot overtake a light user by reconnecting.
     this.#newcomerCreditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS / 2;
   }
 
@@ -50,7 +61,9 @@ export class FairQueue<T extends FairUser> {
     return this.#waiting.size;
   }
 
-  /** The number of waiting users that share the time now: those with credit, or all if none has any. */
+  /**
+   * The number of waiting users that currently compete for time: those with credit, or all of them if none has credit.
+   */
   get rivals(): number {
     return this.#withCredit.size || this.size;
   }
@@ -69,12 +82,12 @@ export class FairQueue<T extends FairUser> {
     this.#withCredit.delete(user);
   }
 
-  /** Lets every user save up this much more time, within its limit. Call it only while nobody waits. */
+  /** Gives every user this much more credit, up to its limit. Call it only while nobody is waiting. */
   addCredit(ms: number): void {
     this.#clockMs += ms;
   }
 
-  /** Takes away the time that a waiting user has saved up. */
+  /** Takes away a waiting user's credit. */
   dropCredit(user: T): void {
     if ((user.usedMs ?? 0) >= this.#clockMs) return;
     user.usedMs = this.#clockMs;

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { http } from "../node-http.ts";
 import type { Account, Meter } from "./slow-client-budget.ts";
 
-/** Less unsent output is left for a sweep to find. */
+/** Unsent output of this size or more is measured at once. Anything smaller is left to the budget's periodic sweep. */
 const URGENT_BYTES_MIN = 16_384;
 
 interface Counters {
@@ -24,12 +24,15 @@ export class Http1Meter {
   /** Measures what the current response keeps in memory but has not written yet. */
   heldBytes: (() => number) | undefined;
 
-  /** @returns undefined for a connection outside any budget. */
+  /** Returns a socket's meter, or undefined if the connection does not belong to a budget. */
   static of(socket: object): Http1Meter | undefined {
     return meters.get(socket);
   }
 
-  /** @returns the meter to close if `socket` ends before the connection that `account` belongs to. */
+  /**
+   * Starts metering a socket. If `socket` ends before the connection that `account` belongs to, the caller must close
+   * the returned meter.
+   */
   static attach(socket: Counters, account: Account): Meter {
     const attached = new Http1Meter(socket, account);
     meters.set(socket, attached);
@@ -49,7 +52,10 @@ export class Http1Meter {
     this.#consumedBytes = this.#socket.bytesRead;
   }
 
-  /** Measures at once if a lot of output waits, because one turn of the event loop can write gigabytes. */
+  /**
+   * Call this after a write. If a lot of output is waiting, it is measured at once, because a single turn of the event
+   * loop can write gigabytes.
+   */
   wrote(): void {
     if (this.#socket.writableLength >= URGENT_BYTES_MIN) this.#meter.update();
   }

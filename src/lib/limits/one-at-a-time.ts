@@ -2,14 +2,20 @@
 import { NETWORK_FACTOR } from "./client.ts";
 import { CHARGE_MS_MAX, type Lane } from "./scheduler.ts";
 
-/** Quicker work costs about as much as an ordinary request. */
+/** Work that takes less than this costs about as much as an ordinary request, and is not queued. */
 const SLOW_MS = 0.1;
-/** The next work starts after this time even so, because a lost proposal ends only with its timeout. */
+/**
+ * After this time, the client's next work starts even if the earlier work has not ended, because a lost proposal only
+ * ends when it times out.
+ */
 const WAIT_MS_MAX = 1000;
 
-/** Resolves when a client's next slow work may start. */
+/** For each address, a promise that resolves when its next slow work may start. */
 const latest = new WeakMap<object, Promise<void>>();
-/** The same for the latest works of each network, oldest first. A network may run `NETWORK_FACTOR` of them at once. */
+/**
+ * For each network, the promises of its most recent slow work, oldest first. A network may run `NETWORK_FACTOR` pieces
+ * of slow work at once.
+ */
 const latestInNetwork = new WeakMap<object, Promise<void>[]>();
 
 /**
@@ -26,8 +32,9 @@ interface Request {
 }
 
 /**
- * Like `oneAtATime`, for rare work without an estimate, such as a member change. It is charged for as long as it takes.
- * @throws the reason of `signal`, if that aborts before the start.
+ * Like `runOneAtATime`, but for rare work that has no estimate, such as a member change. The client is charged
+ * afterwards, for the time that the work took.
+ * @throws the reason of `signal`, if it is aborted before the work starts.
  */
 export function rareWork<T>({ lane, signal }: Request, start: () => Promise<T>): Promise<T> {
   return afterEarlierWork(lane, 0, async () => {

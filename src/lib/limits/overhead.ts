@@ -3,9 +3,14 @@
  * clients that have run recently. Pure.
  */
 
-/** A client's part is at most this multiple of its measured time, because the rest probably has another cause. */
+/**
+ * A client is charged at most this multiple of its measured time. Any overhead beyond that probably has another cause.
+ */
 const FACTOR_MAX = 5;
-/** Work causes other work for a while, so its weight fades by this factor with each division, down to the minimum. */
+/**
+ * Work keeps causing overhead for a while after it has run. So a client's weight is not reset by `divide`, but
+ * multiplied by `factor` each time, and dropped once it is down to `msMin`.
+ */
 const FADING = { factor: 0.8, msMin: 0.01 };
 
 export class Overhead<Payer> {
@@ -26,9 +31,9 @@ export class Overhead<Payer> {
   }
 
   /**
-   * Returns each client's part of the unmeasured time since the last call.
+   * Returns each client's share of the unmeasured time since the last call.
    * @param busyMs The thread's total busy time.
-   * @param paysFirst If this is true for some clients, they pay for all.
+   * @param isChargedFirst If this is true for some clients, all of the time is divided among those clients.
    */
   divide(busyMs: number, paysFirst: (payer: Payer) => boolean): [payer: Payer, ms: number][] {
     const unmeasuredMs = busyMs - this.#lastBusyMs - this.#measuredMs;

@@ -5,11 +5,14 @@
  * A thread that has a core to itself never rests. A thread that gets half of a core or less rests as long as it works.
  */
 
-/** The rest for each millisecond that the thread has waited, for a core or for the disk. */
+/** The milliseconds to rest for each millisecond that the thread has waited for a core or for the disk. */
 const REST_PER_WAIT = 2;
 
 export class Pacer {
-  /** The kernel counts CPU time in ticks that are longer than a step, so the balance is carried over. It can be negative. */
+  /**
+   * The rest that is still due. It is carried over between steps, and can be negative, because the kernel counts CPU
+   * time in ticks that are longer than a step.
+   */
   #owedMs = 0;
 
   /**

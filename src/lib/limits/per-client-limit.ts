@@ -26,7 +26,10 @@ export class PerClientLimit {
   }
 }
 
-/** Every connection and long poll needs one. An object literal with a getter is much slower to create. */
+/**
+ * This is a class because every connection and long poll creates an instance, and an object literal with a getter is
+ * much slower to create.
+ */
 class Slots implements ClientSlots {
   readonly #client: Client;
   readonly #taken: ClientTally;

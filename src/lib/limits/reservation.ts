@@ -1,4 +1,7 @@
-/** The memory of one call's response, from before it is built until the transport has it. All protocols use this. */
+/**
+ * Accounts for the memory of one call's response, from before the response is built until it is handed to the
+ * transport. All protocols use this.
+ */
 import { SMALL_BYTES, type Waiter } from "./response-room.ts";
 import type { Account, Meter } from "./slow-client-budget.ts";
 
@@ -12,18 +15,24 @@ const CALL_BYTES = 4096;
 export class Reservation {
   readonly #account: Account;
   #bytes = 0;
-  /** A call that outgrows its reservation may still hold that much while it waits. */
+  /**
+   * The size of the previous reservation. A call that has outgrown its reservation may still hold that much memory
+   * while it waits for a larger one.
+   */
   #replacedBytes = 0;
   #built: Meter | undefined;
   #waiter: Waiter | undefined;
-  /** The room has just chosen this call, so it no longer queues behind others. */
+  /** True when `ResponseRoom` has just resumed this call, which then no longer queues behind others. */
   #isChosen = false;
 
   constructor(account: Account) {
     this.#account = account;
   }
 
-  /** Replaces the reservation. @returns false, with nothing reserved, if the response must wait. */
+  /**
+   * Reserves `bytes`, in place of any earlier reservation.
+   * @returns false if the response must wait. Nothing is reserved in that case.
+   */
   take(bytes: number): boolean {
     if (bytes < TINY_BYTES) return true;
     const isCovered = bytes <= this.#bytes;
@@ -40,8 +49,9 @@ export class Reservation {
   }
 
   /**
-   * Calls `run` when `take(bytes)` will succeed, unless the reservation is released first. A call waits only once at a time.
-   * @param requestBytes The memory that the call holds meanwhile.
+   * Calls `run` as soon as `take(bytes)` would succeed, unless the reservation is released first. Does nothing if the
+   * call is already waiting.
+   * @param requestBytes The memory that the call holds while it waits.
    */
   wait(bytes: number, requestBytes: number, run: () => void): void {
     if (this.#waiter !== undefined) return;
@@ -58,19 +68,28 @@ export class Reservation {
     this.#account.budget.room.wait(this.#waiter);
   }
 
-  /** For streams, which write at once: whether a message may be built now. If not, `onRoom` is called later. */
+  /**
+   * Returns whether a stream may build a message now. If not, `onRoom` is called when there is room. Nothing is
+   * reserved, because a stream writes its message immediately.
+   */
   checkRoom(bytes: number, onRoom: () => void): boolean {
     if (bytes < TINY_BYTES || this.#isAdmitted(bytes)) return true;
     this.wait(bytes, 0, onRoom);
     return false;
   }
 
-  /** Counts a stream's message at once, because a thousand other streams may write in the same turn. */
+  /**
+   * Counts a stream's message as soon as it is written, because a thousand other streams may write in the same turn of
+   * the event loop.
+   */
   wrote(bytes: number): void {
     if (bytes >= TINY_BYTES) this.#account.measure();
   }
 
-  /** Replaces the estimate with the real size, which counts as debt. This may close any connection. */
+  /**
+   * Replaces the estimate with the real size of the response. A large response counts as the connection's debt, so this
+   * call may make the budget close any connection.
+   */
   settle(bytes: number): void {
     this.#built?.close();
     this.#built = undefined;
@@ -83,7 +102,10 @@ export class Reservation {
     this.#built.update();
   }
 
-  /** Stops counting and waiting. Call it after the transport has the response, or when the call has ended. */
+  /**
+   * Frees the reservation and cancels any wait. Call it once the response has been handed to the transport, or when the
+   * call has ended.
+   */
   release(): void {
     if (this.#waiter !== undefined) this.#account.budget.room.cancel(this.#waiter);
     this.#waiter = undefined;

@@ -1,22 +1,36 @@
 /**
- * Decides when a response may be built. A response needs its own size, plus as much free room as its address and its
- * connection already hold, or as its network holds beyond half of the room. One connection therefore gets a third of the
- * room, one address half, and one network about three quarters. The rest stays free for others.
+ * Decides when a response may be built. All responses share a fixed amount of memory, called the room.
+ *
+ * A response is admitted if it fits and still leaves some of the room free. The more its client already holds, the more
+ * must stay free: the bytes of its address plus those of its connection, or the bytes that its network holds beyond
+ * half of the room, whichever is more. As a result, one connection can get a third of the room, one address half, and
+ * one network about three quarters.
+ *
  * Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches" (1998).
  */
 import type { Client } from "./client.ts";
 import { ClientTally } from "./client-tally.ts";
 
-/** Every waiting request has a small debt. A connection that holds less may always have a response of this size. */
+/**
+ * A response below this size is small. A connection that holds less than this may always build a small response. The
+ * threshold is not zero, because every pending request already has a small debt.
+ */
 export const SMALL_BYTES = 16_384;
-/** Small responses may fill this share of the room, so that they pass beside a download on their connection. */
+/**
+ * Small responses are admitted until this share of the room is full, so that a large download on the same connection
+ * does not block them.
+ */
 const SMALL_SHARE = 0.75;
-/** Applied writes cannot be rejected, so they wait beyond the bound. From this share of it on, no new request starts. */
+/**
+ * A write that has been applied cannot be rejected, so its response waits even if the limit for waiting requests has
+ * been reached. Once waiting requests exceed this multiple of the limit, only small responses are admitted without
+ * waiting.
+ */
 const OVERRUN_SHARE = 1.125;
 
 export interface Holder {
   readonly client: Client;
-  /** The connection's debt and reservations. Only the room changes it. */
+  /** The connection's debt and reservations. Only `ResponseRoom` changes it. */
   heldBytes: number;
 }
 
@@ -24,7 +38,7 @@ export interface Waiter {
   readonly holder: Holder;
   /** The size of the response. */
   readonly bytes: number;
-  /** The memory that the request uses meanwhile. */
+  /** The memory that the request holds while it waits. */
   readonly requestBytes: number;
   /** Must not throw. */
   readonly run: () => void;
@@ -34,7 +48,7 @@ export class ResponseRoom {
   readonly #roomBytes: number;
   readonly #held = new ClientTally();
   readonly #waitingRequests = new ClientTally();
-  /** In round-robin order. */
+  /** The waiting responses of each connection. Connections are served round-robin, in the order of this map. */
   readonly #queues = new Map<Holder, Set<Waiter>>();
   #isScheduled = false;
 
@@ -62,7 +76,10 @@ export class ResponseRoom {
     return !isOverrun && waiting.get(holder.client, "address") === 0 && this.fits(holder, bytes);
   }
 
-  /** Waiting requests have a room of their own, which is shared by the same rule. */
+  /**
+   * Whether one more of the client's requests may wait. Waiting requests have a separate memory limit, which has the
+   * size of the room and is shared by the same rule.
+   */
   mayWait({ client }: Holder): boolean {
     return this.#waitingRequests.total + this.#getSpareBytes(this.#waitingRequests, client) < this.#roomBytes;
   }
@@ -71,7 +88,10 @@ export class ResponseRoom {
     return this.#queues.size > (this.#queues.has(holder) ? 1 : 0);
   }
 
-  /** Returns a test for whether a connection's network holds more than a waiting one, or its address more than a waiting neighbour. */
+  /**
+   * Returns a function that tells whether a connection is crowding out a waiting one. That is the case if its network
+   * holds more than a waiting network, or if its address holds more than a waiting address in the same network.
+   */
   crowdsOut(): (holder: Holder) => boolean {
     const held = this.#held;
     let leastOfNetworks = Number.POSITIVE_INFINITY;
@@ -101,7 +121,10 @@ export class ResponseRoom {
     this.#schedule();
   }
 
-  /** Like `admits`, for a response whose turn has come. */
+  /**
+   * Whether a response fits into the room. Unlike `canAdmit`, it ignores the queue, so it also serves for a response
+   * whose turn has come.
+   */
   fits({ client, heldBytes }: Holder, bytes: number): boolean {
     const { total } = this.#held;
     if (bytes < SMALL_BYTES) return heldBytes < SMALL_BYTES || total < this.#roomBytes * SMALL_SHARE;
@@ -110,9 +133,12 @@ export class ResponseRoom {
     return total + this.#getSpareBytes(this.#held, client, heldBytes) + needed <= this.#roomBytes;
   }
 
-  /** Returns the room that a client must leave free for others. @param connectionBytes Its connection's own amount. */
+  /**
+   * Returns the room that a client must leave free for others.
+   * @param connectionBytes The bytes that the client's current connection holds.
+   */
   #getSpareBytes(tally: ClientTally, client: Client, connectionBytes = 0): number {
-    // One address may hold half of the room, and that must not count against its neighbours.
+    // One address may hold half of the room, and that must not count against the other addresses in its network.
     const forNetwork = tally.get(client, "network") - this.#roomBytes / 2;
     return Math.max(tally.get(client, "address") + connectionBytes, forNetwork);
   }

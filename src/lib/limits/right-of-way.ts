@@ -1,14 +1,18 @@
 /**
- * Decides when heavy clients must leave the event loop idle for a light one. Fair order alone is not enough, because
- * one write needs several turns of the loop, and would wait for a heavy client in each. Pure: the time is an argument.
+ * Decides when heavy clients must leave the event loop idle for a light client. Fair queueing alone is not enough,
+ * because one write needs several turns of the loop, and would wait behind a heavy client in each of them. Pure: the
+ * time is an argument.
  */
 import { TokenBucket } from "./token-bucket.ts";
 
-/** An address is heavy while its own work takes more than this. */
+/** The allowance of a light address. An address is heavy while its own work takes more time than this. */
 const LIGHT = { burstMs: 30, msPerSecond: 100 };
 /** A light client counts as active for this long after its work has begun. */
 const ACTIVE_MS = 40;
-/** Meanwhile, heavy clients rest this many times as long as they work, but never longer than the maximum. */
+/**
+ * While a light client is active, heavy clients rest this many times as long as they work, but never longer than
+ * `REST_MS_MAX`.
+ */
 const REST_FACTOR = 2;
 const REST_MS_MAX = 500;
 
@@ -24,7 +28,7 @@ class Allowance {
     this.#bucket = new TokenBucket(this.#burstMs, addresses * LIGHT.msPerSecond, now);
   }
 
-  /** A spent allowance stays so until it is full again. */
+  /** Clears `isSpent`, but only once the allowance has refilled completely. */
   refresh(now: number): void {
     this.isSpent &&= this.#bucket.tokensAt(now) < this.#burstMs;
   }
@@ -37,8 +41,9 @@ class Allowance {
 }
 
 /**
- * The recent use of time by a network's light addresses. If they use too much together, all of them are heavy. Addresses
- * that are heavy by themselves do not count, so that one of them does not take the right of way from its neighbours.
+ * The time that a network's light addresses have used recently. If they use too much together, all of them count as
+ * heavy. An address that is heavy on its own is left out of the sum, so that it does not cost the other addresses in
+ * its network their priority.
  */
 export class NetworkUsage {
   readonly allowance: Allowance;
@@ -46,7 +51,8 @@ export class NetworkUsage {
   activeUntil = 0;
 
   constructor(now: number) {
-    // One address spends its own allowance before it is heavy, and that must leave enough for the others.
+    // Twice an address's allowance: an address uses up its own allowance before it counts as heavy, and that must leave
+    // enough for the other addresses.
     this.allowance = new Allowance(2, now);
   }
 }
@@ -88,14 +94,17 @@ export class RightOfWay {
 
   /** Records a client's own work. */
   used(client: Usage, now: number, ms: number): void {
-    // Counting the rest keeps a client from becoming light just because it is held back.
+    // Charge the enforced rest as well. Otherwise a client would become light just because it is being held back.
     const cost = this.yields(client, now) ? ms * (1 + REST_FACTOR) : ms;
     if (!client.allowance.isSpent) client.network.allowance.spend(now, cost);
     client.allowance.spend(now, cost);
     this.caused(client, now, ms);
   }
 
-  /** Records time that the client has probably caused. A guess must not make a client heavy. */
+  /**
+   * Records time that the client has probably caused. It extends the rest of heavy clients, but is not taken from the
+   * allowance, because an estimate must not make a client heavy.
+   */
   caused(client: Usage, now: number, ms: number): void {
     if (this.yields(client, now))
       this.#restsUntil = Math.min(Math.max(this.#restsUntil, now) + ms * REST_FACTOR, now + REST_MS_MAX);
@@ -106,7 +115,7 @@ export class RightOfWay {
     return now < this.#getYieldEnd(client);
   }
 
-  /** How long the client must wait before it asks again, or 0 if it may work. */
+  /** Returns how long the client must wait before it tries again, or 0 if it may work now. */
   restMs(client: Usage, now: number): number {
     return Math.max(0, Math.min(this.#restsUntil, this.#getYieldEnd(client)) - now);
   }

@@ -1,6 +1,7 @@
 /**
- * Shares a thread's event loop between clients. Their work gets a short budget in each turn of the loop, so everything
- * outside the lanes, such as Raft's messages and ticks, comes first. See docs/internals/fairness.md.
+ * Shares a thread's event loop between clients. Each connection has a queue of work, called a lane. All lanes together
+ * get a short time budget in each turn of the loop, so that work outside the lanes, such as Raft's messages and ticks,
+ * never waits long. See docs/internals/fairness.md.
  */
 import { performance as hooks } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
@@ -13,21 +14,31 @@ import { type AddressState, TurnOrder } from "./turn-order.ts";
 
 /** The time for all lanes in one turn of the event loop. */
 const TURN_MS = 5;
-/** The same while a light client or new connections would wait for it. Short turns make batches smaller. */
+/**
+ * The shorter budget that applies while a light client or new connections would have to wait for the turn to end. It is
+ * not used all the time, because short turns make batches smaller.
+ */
 const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */
 const ACCEPT_TURNS_MAX = 32;
-/** A longer measurement probably includes a pause of the process or a wait, which is not the client's fault. */
+/**
+ * The most that one measurement is charged. A longer one probably includes a wait or a pause of the process, which is
+ * not the client's fault.
+ */
 export const CHARGE_MS_MAX = 100;
-/** A request is refused only if all three are exceeded, so neither brief bursts nor modest connections are. */
+/**
+ * A request is only rejected if all three limits are exceeded, so that brief bursts and connections with few requests
+ * are always served.
+ */
 const BACKLOG_MAX = { clientMs: 2000, clientPieces: 1000, lanePieces: 8 };
 
 type Work = () => void;
 type Address = AddressState<Lane>;
 
 /**
- * Runs the lanes' work and measures it. Work starts at once if nothing waits (`takeTurn`), and otherwise in a later turn
- * of the event loop (`#beginTurn`). Either way it runs between `#start` and `#stop`, and its lane pays for that time.
+ * Runs the lanes' work and measures it. Work starts at once if nothing is waiting (`takeTurn`), and otherwise in a
+ * later turn of the event loop (`#beginTurn`). Either way it runs between `#start` and `#stop`, and its lane is charged
+ * for that time.
  */
 class Scheduler {
   readonly stats = { waiting: 0, refused: 0, usedMs: 0 };
@@ -36,7 +47,7 @@ class Scheduler {
   readonly #rightOfWay = new RightOfWay();
   readonly #overhead = new Overhead<Address>();
   #overheadChargedAt = 0;
-  /** The lane that pays for the time since `#startedAt`. */
+  /** The lane that is charged for the time since `#startedAt`. */
   #running: Lane | undefined;
   #startedAt = 0;
   #turn: "none" | "scheduled" | "serving" = "none";
@@ -56,7 +67,7 @@ class Scheduler {
   takeTurn(lane: Lane): boolean {
     const now = this.#clock.now();
     if (this.#running === lane) return this.hasTime(now);
-    // After a gap, the event loop has had time for other things.
+    // If no lane has run for a while, the event loop has had time for other things, so the budget starts afresh.
     const isIdle = this.#running === undefined && this.#turn === "none";
     if (isIdle && now - this.#startedAt > this.#turnMs) this.#turnUsedMs = 0;
     if (this.#order.waitingNetworks > 0 || !this.#mayStart(lane.client, now)) return false;
@@ -141,7 +152,10 @@ class Scheduler {
     return !this.#skipsTurn(client) && this.hasTime(now) && this.#rightOfWay.restMs(client.usage, now) === 0;
   }
 
-  /** Whether the client gives way to new connections. Except in a flood, it does not if a light client might be waiting. */
+  /**
+   * Whether the client must skip this turn so that new connections are accepted sooner. In a flood of connections, all
+   * clients skip. Otherwise only a heavy client does, and only if no light client could be waiting behind it.
+   */
   #skipsTurn({ usage, network }: Address): boolean {
     if (this.#isFlooded) return this.#acceptTurns > 0;
     if (this.#acceptTurns === 0 || !usage.isHeavy || this.#order.waitingNetworks > 1) return false;
@@ -178,8 +192,9 @@ class Scheduler {
   }
 
   /**
-   * Every waiting network gets as much time as the payer before the payer's next turn. Beside 50 busy networks, one garbage
-   * collection would therefore stall a booting member for seconds. Work that fits into a turn is always charged in full.
+   * Caps the time that is charged for one measurement. Before the charged network gets another turn, every other
+   * waiting network gets as much time as it was charged. With 50 busy networks, one garbage collection would therefore
+   * stall a booting member for seconds. Work that fits into a turn is always charged in full.
    */
   #limitCharge(measuredMs: number): number {
     const shareMs = CHARGE_MS_MAX / Math.max(1, this.#order.waitingNetworks);
@@ -188,7 +203,8 @@ class Scheduler {
 
   #book(lane: Lane, now: number, ms: number): void {
     const { client } = lane;
-    // All other lanes would get as much time first, so a garbage collection would stall one of 100 connections for a second.
+    // Cap the lane's charge too. All other lanes of the address would get as much time first, so with 100 connections,
+    // a garbage collection would stall one of them for a second.
     client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
     this.#order.charge(client, ms);
     this.#rightOfWay.used(client.usage, now, ms);
@@ -197,7 +213,8 @@ class Scheduler {
 
   #chargeOverhead(now: number): void {
     this.#overheadChargedAt = now;
-    // While heavy clients rest, a light one would otherwise pay for their writes.
+    // While heavy clients rest, they are charged for all overhead. Otherwise the light client would be charged for
+    // their writes.
     const paysFirst = ({ usage }: Address): boolean => this.#rightOfWay.yields(usage, now);
     for (const [client, partMs] of this.#overhead.divide(hooks.eventLoopUtilization().active, paysFirst)) {
       const ms = this.#limitCharge(partMs);
@@ -209,11 +226,13 @@ class Scheduler {
 }
 
 /**
- * Calls `then` when the current work has nothing left to do without new I/O. Node has no event for that, but it empties
- * the queue of promises and the queue of ticks in turns, so a tick that a promise queues runs after all promises.
+ * Calls `then` when the current work has nothing left to do without new I/O. Node has no event for that. But it
+ * alternates between draining the promise queue and the `nextTick` queue, so a tick that a promise has queued runs
+ * after all pending promises.
  *
- * @param rounds A handler needs two: one for its own promises, and one for those that a stream's event resolves, such as
- * the end of the body. With one round, the next lane would pay for all that the handler does with its body.
+ * @param rounds A handler needs two rounds: one for its own promises, and one for the promises that a stream's event
+ * resolves, such as the end of the body. With only one, the next lane would be charged for everything that the handler
+ * does with its body.
  */
 function afterContinuations(then: Work, rounds = 2): void {
   const next = rounds === 1 ? then : () => afterContinuations(then, rounds - 1);
@@ -229,7 +248,10 @@ export const schedulerStats: Readonly<Record<"waiting" | "refused" | "usedMs", n
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
 export class Lane extends FairUser {
   readonly #client: Client;
-  /** New work and the further slices of long work take turns, so that neither waits for the end of the other. */
+  /**
+   * New work and the later slices of long work have separate queues, which alternate so that neither has to wait until
+   * the other is empty.
+   */
   readonly #fresh: Work[] = [];
   readonly #slices: Work[] = [];
   #isSliceNext = false;
@@ -255,19 +277,23 @@ export class Lane extends FairUser {
     this.#enqueue(this.#fresh, work);
   }
 
-  /** Waits for a turn of its own. The caller's work until its next I/O is charged to this lane. */
+  /** Waits for the lane's next turn. The caller's work from then until its next I/O is charged to this lane. */
   nextTurn(): Promise<void> {
     return new Promise((resolve) => this.later(resolve));
   }
 
-  /** Starts or continues this lane's turn, for loops over input. After false, the caller continues with `later`. */
+  /**
+   * Starts or continues this lane's turn. A loop over input calls it before each item. If it returns false, the caller
+   * must stop and continue with `runLater`.
+   */
   takeTurn(): boolean {
     return scheduler.takeTurn(this);
   }
 
   /**
    * Runs a generator to its end, and lets other work run between its steps. A step should take well under 1 ms.
-   * @returns The result itself if it is this lane's turn and one slice is enough. An exception is thrown or rejected alike.
+   * @returns The result itself if it is this lane's turn and one slice is enough, and otherwise a promise. Accordingly,
+   * an exception is either thrown at once or rejects the promise.
    */
   inSlices<T>(steps: Generator<void, T>): T | Promise<T> {
     const hasStarted = this.takeTurn();
@@ -287,12 +313,15 @@ export class Lane extends FairUser {
     });
   }
 
-  /** Books time that was spent for this lane's client outside the lane. */
+  /** Charges the lane for time that was spent on its client's behalf outside the lane. */
   charge(ms: number): void {
     scheduler.charge(this, ms);
   }
 
-  /** Counts a rejection if a new request would wait too long. @returns The seconds until a retry, or 0 to serve it. */
+  /**
+   * Checks whether a new request would wait too long, and counts a rejection if so.
+   * @returns The seconds after which the client should retry, or 0 if the request should be served.
+   */
   refusal(): number {
     if (this.pieces <= BACKLOG_MAX.lanePieces) return 0;
     const { pieces, pieceMs } = this.client;
@@ -301,7 +330,7 @@ export class Lane extends FairUser {
     return Math.ceil((pieces * pieceMs) / 1000);
   }
 
-  /** The amount of waiting work. */
+  /** The number of pieces of work that are waiting. */
   get pieces(): number {
     return this.#fresh.length + this.#slices.length;
   }
@@ -349,12 +378,15 @@ export function laneOf(owner: LaneOwner): Lane {
   return lane;
 }
 
-/** Makes `laneOf(owner)` return another lane than that of its socket. */
+/** Makes `getLane(owner)` return `lane` instead of the socket's lane. */
 export function assignLane(owner: object, lane: Lane): void {
   lanes.set(owner, lane);
 }
 
-/** Returns the one lane of a client whose connections are not visible, because it is behind a proxy. */
+/**
+ * Returns the lane that all requests from an address share. It is for clients behind a proxy, whose own connections are
+ * not visible.
+ */
 export function laneOfAddress(ip: string): Lane {
   const client = scheduler.find(identifyClient(ip));
   client.sharedLane ??= new Lane(ip);
@@ -362,8 +394,9 @@ export function laneOfAddress(ip: string): Lane {
 }
 
 /**
- * Call this for each new connection. Node accepts only one in each turn of the event loop, so a burst of connections
- * would wait for as many long turns. Until the burst has been accepted, turns are therefore short, and a heavy client skips them.
+ * Call this for each new connection. Node accepts only one connection in each turn of the event loop, so the last of a
+ * burst would wait through many long turns. Until the burst has been accepted, the scheduler therefore keeps turns
+ * short and makes heavy clients skip them.
  */
 export function connectionAccepted(): void {
   scheduler.noteConnection();

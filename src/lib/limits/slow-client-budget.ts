@@ -1,7 +1,8 @@
 /**
- * One memory budget for all bytes that wait for clients, over all protocols: responses that a client has not read, and
- * requests that it has not finished. These bytes are the debt of a connection. When the total is too high, the network
- * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
+ * One memory budget, across all protocols, for the bytes that are waiting on clients: responses that a client has not
+ * read, and requests that it has not finished sending. We call these bytes a connection's debt. When the total is too
+ * high, the network with the largest debt loses its connections first, so that a client cannot lock others out by using
+ * up the budget.
  */
 import type { Socket } from "node:net";
 import type { Logger } from "../log/logger.ts";
@@ -13,7 +14,10 @@ import { transferredBytes } from "./transferred-bytes.ts";
 export interface BudgetLimits {
   /** Above this total, stalled connections are closed. */
   readonly softBytes: number;
-  /** Above this total, connections are closed at once, stalled or not. Responses wait for room in half of it. */
+  /**
+   * Above this total, connections are closed at once, whether they are stalled or not. Half of it is the size of the
+   * `ResponseRoom`.
+   */
   readonly hardBytes: number;
 }
 
@@ -24,7 +28,10 @@ export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 16 * MEBIBYTE, hardBy
 export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 36 * MEBIBYTE, hardBytes: 192 * MEBIBYTE };
 
 const SWEEP_MS = 250;
-/** A sweep measures about this many connections with a small debt, in rotation, because 10,000 would take 50 ms. */
+/**
+ * Each sweep measures only about this many of the connections with a small debt, in rotation, because measuring 10,000
+ * would take 50 ms.
+ */
 const SWEPT_SMALL_MAX = 1000;
 /**
  * A connection in debt is stalled when it transfers less than `PROGRESS_BYTES` in this many sweeps. Sweeps are counted
@@ -32,28 +39,44 @@ const SWEPT_SMALL_MAX = 1000;
  */
 const STALLED_SWEEPS = 12;
 const PROGRESS_BYTES = 65_536;
-/** While a client that holds less waits, progress is this share of the debt. A trickle could otherwise keep the room full. */
+/**
+ * While a client that holds less memory is waiting for room, a connection must transfer this share of its debt to count
+ * as making progress. Otherwise it could keep the room full by reading at a trickle.
+ */
 const CONTENDED_PROGRESS_SHARE = 0.25;
 /**
- * A slow reader looks stalled, because the operating system takes its bytes in bursts of megabytes. Stalled connections
- * therefore get this many sweeps (five minutes), unless they exceed the soft limit among themselves.
+ * A slow reader looks stalled, because the operating system accepts its bytes in bursts of several megabytes. Stalled
+ * connections are therefore only closed after this many sweeps (five minutes), unless their own debts add up to more
+ * than the soft limit.
  */
 const PATIENT_SWEEPS = 1200;
-/** They get only ten seconds while another connection waits for room. */
+/** Replaces `PATIENT_SWEEPS` while another connection is waiting for room. It is ten seconds. */
 const CONTENDED_SWEEPS = 40;
-/** In that sum a connection counts as at most this share of the limit, so that a few large downloads fit. */
+/**
+ * When the debts of stalled connections are added up, each counts as at most this share of the soft limit, so that a
+ * few large downloads fit.
+ */
 const STALLED_SHARE_MAX = 0.25;
-/** Closing continues down to this share of a limit, so that the next byte does not start another search. */
+/**
+ * Connections are closed until the total is down to this share of the limit, so that the very next byte does not
+ * trigger another round.
+ */
 const LOW_WATER = 0.75;
 
 const accounts = new WeakMap<object, Account>();
 
-/** @returns undefined for a connection outside any budget, such as one between members. */
+/**
+ * Returns a connection's account, or undefined if the connection does not belong to a budget, as is the case between
+ * members.
+ */
 export function accountOf(socket: object): Account | undefined {
   return accounts.get(socket);
 }
 
-/** Makes `accountOf` also accept a stream of a connection, because node:http2 hides the socket from handlers. */
+/**
+ * Lets `getBudgetAccount` find a connection's account by one of its streams, because node:http2 hides the socket from
+ * handlers.
+ */
 export function shareAccount(socket: object, stream: object): Account | undefined {
   const account = accounts.get(socket);
   if (account !== undefined) accounts.set(stream, account);
@@ -88,7 +111,7 @@ export class SlowClientBudget {
     this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
     if (socket.destroyed) this.#close(account);
     else socket.once("close", () => this.#close(account));
-    // Responses may be waiting for the room that this one has freed.
+    // Measure on "drain", because other responses may be waiting for the room that this connection has just freed.
     socket.on("drain", () => account.measure());
     return account;
   }
@@ -158,7 +181,10 @@ export class SlowClientBudget {
   }
 }
 
-/** Orders connections so that the next one is always the largest of the largest address of the largest remaining network. */
+/**
+ * Sorts connections into the order in which to close them. The next one is always the largest connection of the largest
+ * address of the largest remaining network.
+ */
 function largestFirst(candidates: readonly Account[]): Account[] {
   const bySize = candidates.filter(({ bytes }) => bytes > 0).toSorted((a, b) => a.bytes - b.bytes);
   return sortByRunningDebt(sortByRunningDebt(bySize, "address"), "network").toReversed();
@@ -178,11 +204,14 @@ function sortByRunningDebt(ordered: readonly Account[], level: ClientLevel): Acc
     .map(({ account }) => account);
 }
 
-/** Measures one part of a connection's debt. The sweeps read it. */
+/** Measures one part of a connection's debt. The budget's periodic sweep reads it. */
 export interface Meter {
-  /** Reads it now, which may close any connection. Call this where the debt can grow quickly. */
+  /**
+   * Measures now instead of at the next sweep, which may make the budget close any connection. Call this where the debt
+   * can grow quickly.
+   */
   update(): void;
-  /** Needed only for a part that ends before its connection. */
+  /** Stops measuring. This is only needed for a part that ends before its connection does. */
   close(): void;
 }
 
@@ -209,8 +238,10 @@ export class Account {
   }
 
   /**
-   * @param read Returns the bytes that wait now.
-   * @param takesRoom False for unfinished requests that wait for earlier ones, which need room to finish.
+   * Adds a meter for one part of the connection's debt.
+   * @param read Returns the bytes that are waiting now.
+   * @param takesRoom Whether the bytes also count against the `ResponseRoom`. Pass false for unfinished requests that
+   * are queued behind earlier ones, because the earlier ones need that room to finish.
    */
   meter(read: () => number, takesRoom = true): Meter {
     this.#readings.set(read, { bytes: 0, takesRoom });
@@ -234,7 +265,10 @@ export class Account {
     for (const read of this.#readings.keys()) this.#set(read, 0);
   }
 
-  /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
+  /**
+   * Records one sweep, and returns how many sweeps in a row have found the connection in debt and without progress.
+   * @param debtShare The share of its debt that the connection must transfer to count as making progress.
+   */
   countIdleSweep(debtShare: number): number {
     if (this.bytes >= SMALL_BYTES) {
       const transferred = transferredBytes(this.socket);

@@ -1,4 +1,7 @@
-/** Milliseconds that never run backwards, because the scheduler outlives any fake clock of code that shares the thread. */
+/**
+ * A clock in milliseconds that never runs backwards, even if `performance.now()` does. That can happen when other code
+ * on the thread installs or removes a fake clock while the scheduler lives on.
+ */
 export class SteadyClock {
   #lastReading = 0;
   #elapsedMs = 0;
@@ -10,7 +13,7 @@ export class SteadyClock {
     return this.#elapsedMs;
   }
 
-  /** Does nothing if that time has already passed. */
+  /** Moves the clock forward to `time`. Does nothing if that time has already passed. */
   advanceTo(time: number): void {
     this.#elapsedMs = Math.max(this.now(), time);
   }

@@ -1,6 +1,7 @@
 /**
- * Long work is a generator that yields between short steps. `Lane.inSlices` runs it beside other work. Steps end by the
- * amount of work and not by the clock, so they are the same on every member and in every test. Pure.
+ * Long work is written as a generator that yields between short steps, so that `Lane.runInSlices` can interleave it
+ * with other work. A step ends after a fixed amount of work, not a fixed time, so the steps are the same on every
+ * member and in every test. Pure.
  */
 
 export type Steps<T> = Generator<void, T, void>;
@@ -23,7 +24,10 @@ export class StepMeter {
     this.#bytes += ITEM_BYTES + bytes;
   }
 
-  /** Like `add`. @returns true if the step is full. The caller then yields, and a new step begins. */
+  /**
+   * Records the work on one item like `add`, and returns true if that fills the step. The caller must then yield, and
+   * the meter starts a new step.
+   */
   ends(bytes = 0): boolean {
     this.add(bytes);
     if (!this.isFull) return false;

@@ -18,7 +18,7 @@ export class TokenBucket {
     return Math.min(this.#burst, this.#tokens + (now - this.#updatedAt) * this.#perMs);
   }
 
-  /** @returns false if there were too few tokens. The cost is deducted in either case. */
+  /** Takes `cost` tokens, even if the bucket has too few. Returns false in that case. */
   take(now: number, cost = 1): boolean {
     this.#tokens = this.tokensAt(now) - cost;
     this.#updatedAt = now;

@@ -11,7 +11,7 @@ interface SocketInternals {
   readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
 }
 
-/** @returns the bytes received plus the bytes that the operating system has accepted for sending. */
+/** Returns the bytes received plus the bytes that the operating system has accepted for sending. */
 export function transferredBytes(socket: Socket & SocketInternals): number {
   const handle = (socket._parent ?? socket)._handle;
   return socket.bytesRead + (handle ? handle.bytesWritten - handle.writeQueueSize : 0);

@@ -1,20 +1,29 @@
 /**
- * Decides whose turn is next: the waiting network that has used the least time, then its address that has used the
- * least, and then that address's lane. More addresses or connections therefore buy no more time. Pure.
+ * Decides whose turn is next. It picks the waiting network that has used the least time, then the address in that
+ * network that has used the least, and then that address's lane that has used the least. A client therefore gains no
+ * time by using more addresses or connections. Pure.
  */
 import type { Client } from "./client.ts";
 import { FairQueue, FairUser } from "./fair-queue.ts";
 import { NetworkUsage, Usage } from "./right-of-way.ts";
 
-/** Addresses without waiting work are forgotten when there are more than this, and likewise networks. */
+/** When this many addresses are remembered, those without waiting work are forgotten. The same goes for networks. */
 const REMEMBERED_MAX = 10_000;
-/** A network with more waiting connections loses its credit, or a new flood would tie with a bootstrap for seconds. */
+/**
+ * A network with more waiting connections than this loses its credit. Otherwise, a flood from a new network would have
+ * the same priority as a bootstrapping cluster for several seconds.
+ */
 const MODEST_LANES_MAX = 12;
-/** While nobody waits, networks save up this part of the time. A quiet service's regular users would otherwise have no credit. */
+/**
+ * While nobody is waiting, networks earn this share of the elapsed time as credit. Otherwise, the regular users of a
+ * quiet service would have no credit.
+ */
 const IDLE_CREDIT_PART = 1 / 500;
 /** The one client for all UDP queries, whose source addresses can be forged. */
 export const UDP_CLIENTS = "udp";
-/** That client stands for many networks, so it weighs as much as this part of those that it competes with. */
+/**
+ * The UDP client stands for many networks, so its weight is this share of the number of networks that it competes with.
+ */
 const UDP_WEIGHT = 1 / 2;
 
 export class NetworkState<Lane extends FairUser> extends FairUser {
@@ -52,7 +61,10 @@ export class AddressState<Lane extends FairUser> extends FairUser {
 }
 
 export class TurnOrder<Lane extends FairUser> {
-  /** A booting member usually comes from a new network, and an attacker cannot make up networks. */
+  /**
+   * New networks are trusted, because a booting member usually comes from a new network, and an attacker cannot invent
+   * networks.
+   */
   readonly #waiting = new FairQueue<NetworkState<Lane>>({ trustsNewcomers: true });
   readonly #networks = new Map<string, NetworkState<Lane>>();
   readonly #addresses = new Map<string, AddressState<Lane>>();
@@ -65,8 +77,9 @@ export class TurnOrder<Lane extends FairUser> {
   }
 
   /**
-   * The address whose turn is next. A heavy client's credit does not hold back a single light one. Among more networks
-   * the order is strict, because many light ones could starve a heavy one.
+   * The address whose turn is next. If exactly two networks are waiting, a light client goes before a heavy one,
+   * whatever their credit. With more networks the fair order applies strictly, because many light clients could starve
+   * a heavy one.
    */
   get next(): AddressState<Lane> | undefined {
     const first = this.#waiting.next?.addresses.next;
@@ -123,7 +136,7 @@ export class TurnOrder<Lane extends FairUser> {
   #forgetIdle(): void {
     for (const [name, { lanes }] of this.#addresses) if (lanes.size === 0) this.#addresses.delete(name);
     this.#forgetAtSize = REMEMBERED_MAX + 2 * this.#addresses.size;
-    // Networks have their own count, or a network could clear its record by using many addresses.
+    // Networks are forgotten by their own count. Otherwise a network could erase its usage by using many addresses.
     if (this.#networks.size < REMEMBERED_MAX) return;
     for (const [name, { addresses }] of this.#networks) if (addresses.size === 0) this.#networks.delete(name);
   }

@@ -15,6 +15,6 @@ export function lineFormat(
     return prettyLine({ ...options, hasColor: isTTY && NO_COLOR === "" && TERM !== "dumb" });
   }
   if (format === "console") return consoleLine;
-  // JSON leaves C1 controls and bidi characters as they are. Only a terminal pays for escaping them.
+  // JSON does not escape C1 controls and bidi characters. Escaping them takes time, so it is only done for a terminal.
   return isTTY ? (...line) => `${printable(jsonLine(...line).trimEnd())}\n` : jsonLine;
 }

@@ -1,6 +1,7 @@
 /**
- * The log messages that our own code reacts to, for example to reword them for a terminal. The writer and the reader of such a
- * line both use its name, so they cannot drift apart. Most texts are etcd's, and probes and alerts match them. Pure.
+ * The log messages that our own code reacts to, for example to reword them for a terminal. The code that logs a message
+ * and the code that reacts to it both use these constants, so they cannot drift apart. Most of the texts are etcd's,
+ * because probes and alerts match them. Pure.
  */
 export const MSG = {
   alreadyInitialized: "server has been already initialized",

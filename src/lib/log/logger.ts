@@ -29,7 +29,10 @@ export interface Logger {
   named(caller: string): Logger;
 }
 
-/** A larger difference means that the clock was set. A smaller one comes from the resolution of `Date.now()`. */
+/**
+ * If the two clocks differ by more than this, the system clock was set. A smaller difference comes from the resolution
+ * of `Date.now()`.
+ */
 const DRIFT_MAX_US = 2000;
 
 let offsetUs = 0;
@@ -47,7 +50,7 @@ export function clockMicroseconds(): number {
 }
 
 /**
- * Go's layout `2006-01-02T15:04:05.000000Z0700` in local time, `Z` for UTC.
+ * Formats a time in Go's layout `2006-01-02T15:04:05.000000Z0700`, which is local time with its offset, or `Z` for UTC.
  * Source: etcd `client/pkg/logutil/zap.go` (DefaultZapLoggerConfig).
  * @param offsetMinutes The offset east of UTC. The default is the machine's time zone.
  */
@@ -61,7 +64,10 @@ export function formatTimestamp(microseconds: number, offsetMinutes?: number): s
   return `${local}.${digits}${offset === 0 ? "Z" : zone}`;
 }
 
-/** The text around the fraction in the last timestamp. Formatting a date costs more than the rest of a line. */
+/**
+ * Caches the text before and after the fraction of the last timestamp, because formatting a date costs more than the
+ * rest of a line.
+ */
 let stamp = { second: Number.NaN, head: "", zone: "" };
 
 function timestamp(): string {
@@ -74,7 +80,7 @@ function timestamp(): string {
   return `${stamp.head}.${String(microseconds % 1_000_000).padStart(6, "0")}${stamp.zone}`;
 }
 
-/** Returns whole lines, each with its newline, or nothing. */
+/** Formats one log entry. It returns whole lines, each with its newline, or an empty string to hide the entry. */
 export type LineFormat = (level: LogThreshold, caller: string, msg: string, fields?: LogFields) => string;
 
 /** zap's console format: columns separated by tabs. The text is escaped, so that it cannot forge a line. */
@@ -87,7 +93,7 @@ export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
 /** Returns one JSON object and a newline. A field may replace `level`, `ts`, `caller` or `msg`. */
 export function jsonLine(level: LogThreshold, caller: string, msg: string, fields?: LogFields): string {
   const record = { level, ts: timestamp(), caller, msg, ...fields };
-  // A replacer disables V8's fast path, and the service logs a line for every token.
+  // Avoid the replacer if possible. It disables V8's fast path, and the service logs a line for every token.
   return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
 }
 
@@ -103,7 +109,8 @@ export function jsonSafe(_key: string, value: unknown): unknown {
 }
 
 /**
- * @param minimum Pass a function if the level can change at run time.
+ * Creates a logger that formats each entry with `line` and passes the result to `write`.
+ * @param minimum The lowest level to log. Pass a function if the level can change at run time.
  * @param write Receives whole lines, including the newline.
  */
 export function createLogger(
@@ -114,7 +121,10 @@ export function createLogger(
   return loggerFor(minimum, (level, caller, msg, fields) => write(line(level, caller, msg, fields)));
 }
 
-/** Like `createLogger`, for outputs with different formats. @param log Receives the lines that reach the minimum level. */
+/**
+ * Like `createLogger`, but leaves the formatting to the caller, who may have several outputs with different formats.
+ * @param log Receives the entries that reach the minimum level.
+ */
 export function loggerFor(
   minimum: LogThreshold | (() => LogThreshold),
   log: (...line: Parameters<LineFormat>) => void,

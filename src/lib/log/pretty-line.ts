@@ -15,8 +15,9 @@ export interface Phrase {
 }
 
 /**
- * Rewords lines whose JSON must keep its words for the programs that read it.
- * @returns "hidden" for a detail that only the level `debug` shows, or undefined to keep the line.
+ * Rewords a log line for people, in cases where the JSON message has to stay as it is because programs read it.
+ * @returns the new wording, "hidden" for a detail that is only shown at the level `debug`, or undefined to keep the
+ * line as it is.
  */
 export type Wording = (
   msg: string,
@@ -27,21 +28,27 @@ export type Wording = (
 export interface PrettyOptions {
   readonly hasColor: boolean;
   readonly wording?: Wording | undefined;
-  /** While this is true, every line appears in its own words and with all its fields. */
+  /** While this is true, every line appears with its original message and all of its fields. */
   readonly isDebug?: () => boolean;
 }
 
 type Color = "dim" | "yellow" | "red";
 
 const COLORS = { debug: "dim", warn: "yellow", error: "red", panic: "red", fatal: "red" } as const;
-/** Only a real line starts in the first column, so a line break in an error cannot forge one. */
+/** Continuation lines are indented, so that a line break in an error cannot forge a log entry. */
 const INDENT = " ".repeat("00:00:00 ".length + 2);
-/** A retry loop's warning is repeated this often, unless other news came between. */
+/**
+ * An identical warning, such as from a retry loop, is only shown this often, unless a line of another level came in
+ * between.
+ */
 const REPEAT_MS = 30_000;
 /** All warnings are forgotten when this many are remembered. */
 const WARNINGS_MAX = 64;
 
-/** The format remembers recent warnings to hide their repeats, so each output needs its own. */
+/**
+ * Creates the format for people. It remembers recent warnings in order to hide repeats, so each output needs its own
+ * instance.
+ */
 export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyOptions): LineFormat {
   const paint = (color: Color, text: string): string =>
     hasColor ? styleText(color, text, { validateStream: false }) : text;
@@ -74,7 +81,7 @@ export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyO
   };
 }
 
-/** Returns a field as text: a list with commas, and nothing for an absent value. */
+/** Formats a field's value. A list is joined with commas, and an absent value becomes an empty string. */
 export function textOf(value: unknown): string {
   if (value instanceof Date && !Number.isNaN(value.getTime())) return value.toISOString();
   const safe = jsonSafe("", Array.isArray(value) ? value.map(textOf).join(",") : value);

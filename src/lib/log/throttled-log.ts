@@ -4,7 +4,8 @@ import type { LogFields } from "./logger.ts";
 const INTERVAL_MS = 1_000;
 
 /**
- * Each line written gets a `times` field: the number of calls since the previous line.
+ * Returns a function that writes at most one line a second. Each line gets a `times` field with the number of calls
+ * since the previous line.
  * @param clock Returns monotonic milliseconds.
  */
 export function throttledLog(

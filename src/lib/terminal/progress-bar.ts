@@ -1,6 +1,6 @@
 const WIDTH = 30;
 
-/** `[#####.....] 50%` */
+/** Returns a bar such as `[#####.....] 50%`. */
 export function progressBar(done: number, all: number): string {
   const part = all === 0 ? 1 : Math.min(1, done / all);
   const full = Math.round(part * WIDTH);

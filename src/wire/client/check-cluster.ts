@@ -19,13 +19,20 @@ export class WrongClusterError extends RpcError {
   }
 }
 
-/** Needs neither a leader nor a login. @throws WrongClusterError, RpcError */
+/**
+ * Checks that the server belongs to the expected cluster. This works without a leader and without a login.
+ * @throws WrongClusterError, RpcError
+ */
 export async function checkCluster(open: OpenCall, clusterId: bigint): Promise<void> {
   const seen = (await readHeader(open))?.clusterId ?? 0n;
   if (seen !== clusterId) throw new WrongClusterError(seen, clusterId);
 }
 
-/** Recent releases of etcd deny the status to an anonymous client, but even a denied watch has a header. */
+/**
+ * Gets a response header from the server. It tries a watch first, because recent etcd releases deny `Status` to an
+ * anonymous client, whereas even a denied watch has a header. A learner serves no watches, so it is asked for its
+ * status.
+ */
 async function readHeader(open: OpenCall): Promise<ResponseHeader | undefined> {
   try {
     const watch = open(Watch.Watch);

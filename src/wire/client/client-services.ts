@@ -13,8 +13,8 @@ const SERVICES = [
 ] as const;
 
 /**
+ * Looks up the client URLs of a domain, in the form `https://host:port`.
  * @param suffix Appended to the service name; empty for none.
- * @returns URLs such as `https://host:port`.
  * @throws EnvironmentError srv_lookup: the domain has no such records.
  */
 export async function clientServices(domain: string, suffix: string): Promise<readonly string[]> {

@@ -36,7 +36,10 @@ export function dialTarget(text: string): DialTarget | undefined {
   };
 }
 
-/** The server of an http or https URL. */
+/**
+ * Returns the target for an http or https URL. Unlike `parseDialTarget`, it ignores the path and accepts a default
+ * port.
+ */
 export function urlTarget(url: URL): DialTarget {
   const secure = url.protocol === "https:";
   const text = url instanceof ZonedUrl ? url.addZone(url.origin) : url.origin;

@@ -87,7 +87,7 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   };
   if (tunnel !== undefined) onConnect();
   else if (secure) socket.once("connect", onConnect);
-  // A caller may retry between the error and "close".
+  // Finish on "error" as well as on "close", because a caller may already retry between the two events.
   return socket.once(readyEvent(target), finish).once("error", finish).once("close", finish);
 }
 
@@ -138,7 +138,7 @@ async function openTunnel(
   }
 }
 
-/** @returns the header for the credentials in a URL, if it has any. */
+/** Returns the header for the credentials in a URL, or an empty object if it has none. */
 export function basicAuth(header: string, { username, password }: URL): Record<string, string> {
   if (username === "" && password === "") return {};
   // Unlike decodeURIComponent, this accepts a password with a bare "%".

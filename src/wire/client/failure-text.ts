@@ -4,7 +4,10 @@ import { remoteAlertIn } from "../pki/tls-error.ts";
 
 const NODE_ADVICE = "; if the root CA is installed locally, try running Node.js with --use-system-ca";
 
-/** @throws the error itself if it is an InvariantError, which must stop the process. */
+/**
+ * Returns the text to log for a network failure.
+ * @throws the error itself if it is an InvariantError, which must stop the process.
+ */
 export function failureText(error: unknown): string {
   if (error instanceof InvariantError) throw error;
   // Node adds advice about its own flags, which does not apply to quorate's users.

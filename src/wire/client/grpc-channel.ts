@@ -28,11 +28,15 @@ export interface GrpcChannelOptions {
   readonly keepalive?: { readonly intervalMs: number; readonly timeoutMs: number };
   /** Connects directly even if `HTTPS_PROXY` is set. */
   readonly ignoresHttpProxy?: boolean;
-  /** Never replaces a connection that has ended, because another server may have the address by then. */
+  /**
+   * Never reconnects after the connection has ended, because by then another server may have taken over the address.
+   */
   readonly connectsOnce?: boolean;
   /** Records how long each TLS handshake lasts. */
   readonly allowance?: HandshakeAllowance | undefined;
-  /** Checks each new connection before it carries a call. A rejection counts as a failure to connect. */
+  /**
+   * Checks each new connection before it carries a call. If the promise rejects, that counts as a failure to connect.
+   */
   readonly verify?: (open: OpenCall) => Promise<void>;
 }
 
@@ -68,7 +72,8 @@ export class GrpcChannel {
   #hasConnected = false;
 
   /**
-   * @param closed Destroys all connections, including those that are still draining.
+   * Creates a channel that is not connected yet.
+   * @param closed When this signal aborts, all connections are destroyed, including those that are still draining.
    * @param onChange Called when an attempt to connect or a backoff ends.
    */
   constructor(endpoint: string, options: GrpcChannelOptions, closed: AbortSignal, onChange: () => void) {
@@ -180,7 +185,7 @@ export class GrpcChannel {
     });
     const destroy = (): void => {
       session.destroy();
-      // On its own, the session waits for the peer, which may be gone.
+      // Destroy the socket too, because the session alone would wait for the peer, which may be gone.
       socket.destroy();
     };
     this.#closed.addEventListener("abort", destroy);
@@ -189,7 +194,8 @@ export class GrpcChannel {
     session.on("error", () => undefined);
     try {
       const { signal } = attempt;
-      // With TLS 1.3, a rejected client certificate is an error of the socket, which the session may never report.
+      // Watch the socket as well. With TLS 1.3, a rejected client certificate is an error on the socket, which the
+      // session may never report.
       await Promise.race([
         once(session, "remoteSettings", { signal }),
         once(session, "close"),

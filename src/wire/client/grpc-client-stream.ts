@@ -83,12 +83,12 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
       this.#timer = new IoTimeout(limits.timeoutMs, () => this.#finish(DEADLINE_EXCEEDED));
   }
 
-  /** Has no effect after the call has ended. */
+  /** Sends a request. Has no effect after the call has ended. */
   write(request: Q): void {
     if (this.#stream.writable) this.#stream.write(frame(this.#method.encodeRequest(request)));
   }
 
-  /** Ends the requests. Responses continue. */
+  /** Tells the server that no more requests follow. Responses can still arrive. */
   end(): void {
     this.#stream.end();
   }
@@ -147,7 +147,8 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
       this.#finish(new RpcError(Code.internal, `the server sent an unexpected ${kind} response`));
       return false;
     }
-    // A view would pin the socket's whole read buffer for as long as the caller keeps the message.
+    // Copy the message, because a view would keep the socket's whole read buffer alive for as long as the caller holds
+    // it.
     this.#messages.push(bytes.length === bytes.buffer.byteLength ? bytes : Buffer.from(bytes));
     if (isUnary) return true;
     if (this.#status === undefined) this.#stream.pause();
@@ -160,7 +161,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     const httpStatus = Number(headers[":status"] ?? 200);
     if (status !== undefined) {
       this.#status = parseStatus(Number(status), String(text));
-      // All data has arrived. Node would drop the unread part if the connection closed now.
+      // All data has arrived, so read it now. Node would drop the unread part if the connection closed.
       this.#stream.resume();
     } else if (httpStatus !== 200) {
       const message = `unexpected HTTP status code received from server: ${httpStatus}`;

@@ -52,7 +52,7 @@ const EXPIRED_TOKEN: readonly string[] = [
   RPC_ERRORS.invalidAuthToken.message,
   RPC_ERRORS.authOldRevision.message,
 ];
-/** The messages of the errors that a new token may cure. */
+/** The messages of the errors that logging in again may fix. */
 export const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
 
 export class GrpcClient {
@@ -90,7 +90,8 @@ export class GrpcClient {
   }
 
   /**
-   * Makes a unary call. After Unavailable, retries if the method is repeatable or no server has processed the request.
+   * Makes a unary call. If it fails with Unavailable, it is retried, provided that the method is repeatable or that no
+   * server has processed the request.
    * @throws RpcError
    */
   async call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: CallOptions): Promise<R> {
@@ -177,8 +178,10 @@ export class GrpcClient {
   }
 
   /**
-   * Stays with the first channel that connects, and starts connecting as needed.
-   * @returns undefined if the call has to wait. @throws UnprocessedError
+   * Returns a ready channel and disconnects the others, so that the client stays with the first endpoint that connects.
+   * If none is ready, it starts connecting all of them.
+   * @returns undefined if the call has to wait.
+   * @throws UnprocessedError
    */
   #pick(channels: readonly GrpcChannel[]): GrpcChannel | undefined {
     const { attemptsMax } = this.#options;

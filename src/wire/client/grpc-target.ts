@@ -6,9 +6,9 @@ import type { DialTarget } from "./dial-target.ts";
 const DEFAULT_PORT = 443;
 
 /**
+ * Parses an endpoint into a target whose `text` always has a scheme.
  * @param endpoint `http://HOST:PORT`, `https://HOST:PORT`, `HOST:PORT`, `unix://PATH` or `unixs://PATH`
  * @param isSecure Whether an endpoint without a scheme uses TLS.
- * @returns a target whose `text` always has a scheme.
  */
 export function grpcTarget(endpoint: string, isSecure: boolean): DialTarget {
   const [, scheme, rest = ""] = /^(?:([a-z]+):\/\/)?(.*)$/s.exec(endpoint.trim()) ?? [];
@@ -17,7 +17,7 @@ export function grpcTarget(endpoint: string, isSecure: boolean): DialTarget {
   const socketPath = scheme?.startsWith("unix") ? rest : /^unix:(.*)/s.exec(rest)?.[1];
   if (socketPath !== undefined)
     return { text: `${secure ? "unixs" : "unix"}://${socketPath}`, secure, host: "", port: 0, socketPath };
-  // The leading slash is that of `dns:///HOST:PORT`.
+  // The form `dns:///HOST:PORT` leaves a leading slash.
   const address = rest.replaceAll(/^\/|\/+$/g, "");
   const [, host = address, port = DEFAULT_PORT] = /^(.*):(\d+)$/.exec(address) ?? [];
   return {

@@ -1,9 +1,10 @@
 /**
- * The time that one server gets for a TLS handshake: twice as long as its last one lasted, finished or not. With a fixed
- * limit, an overloaded server would spend its time on handshakes that the client abandons. Pure.
+ * An adaptive timeout for TLS handshakes with one server. The server gets twice as long as its last handshake lasted,
+ * whether or not that one finished. With a fixed timeout, an overloaded server would spend all its time on handshakes
+ * that the client then abandons. Pure.
  */
 
-/** A connection whose other end has vanished during the handshake is replaced after this time. */
+/** The upper bound, so that a connection is eventually replaced if its other end vanishes during the handshake. */
 const ALLOWANCE_MS_MAX = 16_000;
 
 export class HandshakeAllowance {

@@ -43,7 +43,7 @@ export interface HttpRequest extends RequestContent {
   /** The limit for each step: connecting, the TLS handshake, and the whole response. Without it, only `signal` ends the wait. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal;
-  /** As in `fetch`: `manual` returns a redirect instead of following it. */
+  /** `manual` returns a redirect instead of following it, like the same option of `fetch`. */
   readonly redirect?: "manual";
 }
 
@@ -55,7 +55,7 @@ export interface HttpClientOptions extends DialOptions {
 export interface RouteOptions {
   /** A proxy for all requests, which wins over the environment. */
   readonly proxy?: URL | undefined;
-  /** Has the proxy variables. The default is this process's. */
+  /** The environment from which the proxy variables are read. The default is `process.env`. */
   readonly environment?: Environment | undefined;
   readonly serverName?: string | undefined;
 }
@@ -111,7 +111,8 @@ const REDIRECTS_MAX = 10;
 const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
 
 /**
- * @param url A peer or client URL. Redirects are not followed.
+ * Sends one request directly to a member, and reads the whole response. Redirects are not followed.
+ * @param url A peer or client URL.
  * @throws EnvironmentError peer_unreachable
  */
 export async function requestMember(
@@ -153,7 +154,7 @@ export async function requestMember(
     );
   } catch (error) {
     outgoing.destroy();
-    // The member may have closed the idle connection.
+    // The member may have closed the pooled connection while it was idle. In that case, a GET is sent again.
     const isStale = outgoing.reusedSocket && method === "GET" && codeOf(error) === "ECONNRESET";
     if (!isStale || timeout !== undefined) throw unreachable(failureText(timeout ?? error), error);
   } finally {
@@ -163,7 +164,10 @@ export async function requestMember(
   return requestMember(url, request, options);
 }
 
-/** Has no pool, because an idle connection could close just as a registration is sent over it. */
+/**
+ * An HTTP client for URLs that a user supplies. It has no connection pool, because the server could close an idle
+ * connection just as a registration is sent over it.
+ */
 export class HttpClient {
   readonly #options: HttpClientOptions;
   readonly #allowance = new HandshakeAllowance();
@@ -172,7 +176,7 @@ export class HttpClient {
     this.#options = options;
   }
 
-  /** @throws EnvironmentError file_unreadable */
+  /** Creates a client with the certificates in the given PEM files. @throws EnvironmentError file_unreadable */
   static fromFiles(
     { caFile, certFile, keyFile }: TlsFiles,
     { proxy, environment, serverName }: RouteOptions = {},
@@ -190,7 +194,7 @@ export class HttpClient {
     });
   }
 
-  /** @throws UnreachableError, or the abort reason of `signal`. */
+  /** Sends a request and reads the whole response. @throws UnreachableError, or the abort reason of `signal`. */
   async request(url: URL, request: HttpRequest): Promise<HttpResponse> {
     const { signal } = request;
     const timeoutMs = request.timeoutMs && this.#allowance.extend(request.timeoutMs);
@@ -229,7 +233,7 @@ export class HttpClient {
     }
   }
 
-  /** @returns the first response that is not a redirect, or the redirect that exceeds the limit. */
+  /** Follows redirects, and returns the first response that is not one, or the redirect that exceeds the limit. */
   async #followRedirects(first: URL, original: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
     const seen = new Set([first.href]);
     let url = first;
@@ -331,12 +335,15 @@ const reasons = (): Readonly<Record<string, Problem>> => ({
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: maybeCertificate(),
 });
 
-/** Through a proxy, only TLS is a matter between us and the server. */
+/**
+ * Whether the proxy may be to blame for a failed request through it. That is true of every error except TLS errors,
+ * because TLS runs end to end between us and the server.
+ */
 function isProxyFailure(error: unknown): boolean {
   return !/CERT|SIGNATURE|^ERR_SSL/.test(codeOf(error));
 }
 
-/** Puts a network failure into words. The advice is for a discovery service. */
+/** Describes a network failure for the user. The advice assumes that the server is a discovery service. */
 export function explainFailure(error: unknown): Problem {
   // A name with several addresses fails once for each.
   const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;

@@ -30,7 +30,7 @@ export interface RequestOptions extends DialOptions {
   readonly headerBytesMax?: number;
 }
 
-/** Per target. The Raft pipeline runs this many requests at a time. */
+/** The idle connections to keep for each target. The Raft pipeline runs this many requests at a time. */
 const IDLE_SOCKETS_MAX = 4;
 /** Members close peer connections after 5 s of silence, so an older connection is not worth trying. */
 const IDLE_MS = 4_000;
@@ -64,7 +64,10 @@ export class ConnectionPool extends BaseAgent {
   }
 }
 
-/** The caller writes the body and ends the request. Errors can occur on both the request and its response. */
+/**
+ * Starts a request. The caller writes the body and ends the request, and must handle errors on both the request and its
+ * response.
+ */
 export function startRequest(request: RequestOptions): ClientRequest {
   const { target, method, path, headers, pool, socket, signal } = request;
   const args: AgentArgs = {
@@ -129,7 +132,10 @@ export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
   });
 }
 
-/** Ends the request once it is connected. An earlier write would hide the cause of a failed handshake behind EPROTO. */
+/**
+ * Sends the body once the socket is connected, and waits for the response. If it wrote earlier, a failed handshake
+ * would be reported as EPROTO instead of its real cause.
+ */
 export function finishRequest(request: ClientRequest, body?: Uint8Array | string): Promise<IncomingMessage> {
   if (request.reusedSocket) return responseOf(request.end(body));
   request.once("socket", (socket) => {
@@ -140,7 +146,10 @@ export function finishRequest(request: ClientRequest, body?: Uint8Array | string
   return responseOf(request);
 }
 
-/** A view of the same bytes without Buffer's methods: `Buffer.slice` does not copy, but the pure cores expect a copy. */
+/**
+ * Returns a plain Uint8Array view of the same bytes. The pure cores expect `slice` to copy, and `Buffer.slice` does
+ * not.
+ */
 export function plainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }

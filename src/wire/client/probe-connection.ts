@@ -45,8 +45,9 @@ const WANTS_CERTIFICATE =
 const CLOSED = "EOF";
 
 /**
- * Connects and disconnects. The server's certificate is reported even if it is invalid.
- * @param greets If false, nothing is sent and no response is expected.
+ * Opens a connection to see how the server responds, and closes it again. The server's certificate is reported even if
+ * it is invalid.
+ * @param sendsGreeting If false, nothing is sent and no response is expected.
  */
 export async function probeConnection(
   url: string,
@@ -62,7 +63,8 @@ export async function probeConnection(
   if (found.type !== "failed" || !target.secure) return found;
   if (WANTS_CERTIFICATE.test(found.reason)) return { type: "wantsCertificate" };
   if (found.reason !== CLOSED) return found;
-  // etcd's client port closes silently both when it has no TLS and when it requires a certificate.
+  // etcd's client port closes silently both when it has no TLS and when it requires a certificate. A plain connection
+  // tells the two cases apart.
   const plain = await connectTo({ ...target, secure: false }, tls, timeoutMs, true);
   const isPlain = plain.type === "connected" && plain.answer !== "" && !speaksTls(plain.answer);
   return { type: isPlain ? "noTls" : "wantsCertificate" };

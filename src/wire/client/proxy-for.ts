@@ -11,22 +11,23 @@ import type { DialTarget } from "./dial-target.ts";
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Selects the proxy for an HTTP request to a bucket, a CA or a discovery service. docs/reference/outgoing-requests.md has
- * the rules for users.
+ * Selects the proxy for an HTTP request to a bucket, a CA or a discovery service. docs/reference/outgoing-requests.md
+ * has the rules for users.
  * @returns undefined for a direct connection.
- * @throws EnvironmentError if the variable is invalid. Go would ignore it, and bypass the proxy without a word.
+ * @throws EnvironmentError if the variable is invalid. Go would ignore it and silently bypass the proxy.
  */
 export function chooseProxy(
   { host, port, secure }: DialTarget,
   environment: Environment = process.env,
 ): URL | undefined {
-  // A link-local address, such as a cloud's metadata service, means another machine to the proxy.
+  // Never use a proxy for a link-local address, such as a cloud's metadata service. From the proxy, the same address
+  // would lead to a different machine.
   if (/^(169\.254\.\d+\.\d+$|fe80:)/i.test(host)) return undefined;
   const variable = secure ? "HTTPS_PROXY" : "HTTP_PROXY";
   const url = findProxyUrl(host, port, environment, variable);
   if (url === undefined) return undefined;
   if (/^https?:/i.test(url) && URL.canParse(url)) return new URL(url);
-  // The value may hold a password.
+  // The error only names the variable, because its value may hold a password.
   const name = environment[variable] ? variable : variable.toLowerCase();
   throw new EnvironmentError("unreachable", `${name} is not the URL of an HTTP proxy`, {
     advice: `expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, or add ${host} to NO_PROXY`,
@@ -69,7 +70,10 @@ function isLocal(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
 
-/** @param exceptions A comma-separated list of `*`, `host`, `.domain`, addresses and networks, with optional ports. */
+/**
+ * Whether `NO_PROXY` exempts a host from the proxy.
+ * @param exceptions A comma-separated list of `*`, `host`, `.domain`, addresses and networks, with optional ports.
+ */
 function isExcepted(host: string, port: number, exceptions: string): boolean {
   return exceptions
     .toLowerCase()
@@ -86,7 +90,7 @@ function isExcepted(host: string, port: number, exceptions: string): boolean {
     });
 }
 
-/** Like Go, ignores an invalid network. */
+/** Whether the host is in the network. An invalid network matches nothing, as in Go. */
 function isWithin(host: string, network: string): boolean {
   try {
     return new Networks([network]).has(host);

@@ -11,7 +11,10 @@ export interface RoutedRequest extends RequestOptions {
   readonly proxy: URL | undefined;
 }
 
-/** @param origin The scheme, host and port by which a proxy finds the server. The caller ends the request. */
+/**
+ * Starts the request, which the caller must end.
+ * @param origin The server's scheme, host and port, which a proxy needs in order to find it.
+ */
 export async function routeRequest(origin: string, request: RoutedRequest): Promise<ClientRequest> {
   const { target, proxy, path, headers } = request;
   if (proxy === undefined) return startRequest(request);

@@ -76,7 +76,7 @@ export interface NetworkFilters {
   readonly minRejections?: number | undefined;
 }
 
-/** Returns the networks that match every filter, without the keys. */
+/** Returns the networks that match every filter. Entries for keys and for unknown creators are left out. */
 export function selectNetworks(
   { networks }: StorageUse,
   { among, largerThan = 0, minRejections = 0 }: NetworkFilters,

@@ -15,7 +15,7 @@ export interface StatusMember {
   readonly from?: string | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
   readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
-  /** These four are from the last check, if the member revealed them. */
+  /** This field and the next three come from the last health check, if the member reported them. */
   readonly version?: string | undefined;
   readonly db_bytes?: number | undefined;
   readonly alarms?: readonly string[] | undefined;
@@ -32,7 +32,7 @@ export interface StatusRefusal {
   readonly reason: string;
 }
 
-/** A machine that waits or is in trouble, in its own words. */
+/** A machine's own statement that it is waiting or has a problem. */
 export interface StatusAnnouncement {
   readonly name: string;
   readonly peer_urls: readonly string[];
@@ -43,7 +43,7 @@ export interface StatusAnnouncement {
   readonly time: string;
 }
 
-/** The service's own account, without signatures. Machines read `?signed` instead. */
+/** The service's own summary of a signed token. It carries no signatures, so machines read `?signed` instead. */
 export interface StatusSigned {
   /** The end of the founding window. RFC 3339. Absent if the token was created for a running cluster. */
   readonly found_until?: string | undefined;
@@ -71,7 +71,7 @@ export interface TokenStatus {
   /** The members that are waiting for the missing ones. `since` is RFC 3339. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
   readonly warnings: readonly string[];
-  /** The last ten refused registrations, oldest first. */
+  /** The last ten rejected registrations, oldest first. */
   readonly refusals: readonly StatusRefusal[];
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
   readonly initial_cluster?: string | undefined;

@@ -40,7 +40,7 @@ export class EtcdClient {
   ): AsyncGenerator<R, void, void> {
     let member: MemberConnection | undefined;
     try {
-      // A stream cannot renew an expired token, but a probe does.
+      // Probe the member first. That renews an expired auth token, which a stream cannot do by itself.
       const probed = (each: MemberConnection): Promise<MemberConnection> =>
         this.#failover.probe(each).then(() => each);
       member = await this.#retry(performance.now() + STREAM_OPEN_MS, probed, signal);
@@ -61,7 +61,7 @@ export class EtcdClient {
     return (await requestMember(url, { method: "GET", path: "/metrics" }, { tls, timeoutMs })).body;
   }
 
-  /** Fails all calls. */
+  /** Closes the connections, which fails all pending calls. */
   close(): void {
     this.#failover.close();
   }

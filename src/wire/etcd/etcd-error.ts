@@ -59,7 +59,11 @@ const OUTCOMES: ReadonlyMap<string, FailureOutcome> = new Map([
   [noSpace.message, "unknown"],
 ]);
 
-/** @param isRepeatable Whether it is harmless that the call was applied. @throws any error that is not an RpcError. */
+/**
+ * Classifies the failure of a call by its outcome.
+ * @param isRepeatable Whether the call can safely be sent again even if it was applied.
+ * @throws any error that is not an RpcError.
+ */
 export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
   if (error instanceof EtcdError) return error;
   if (!(error instanceof RpcError)) throw error;
@@ -68,7 +72,10 @@ export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
   return new EtcdError(outcome, error);
 }
 
-/** Callers treat this error as "not applied", and may repeat the call, even a write. */
+/**
+ * Creates an error with the outcome `unavailable`. Callers take it to mean that the call was not applied, and may
+ * repeat even a write.
+ */
 export function unavailable(message: string): EtcdError {
   return new EtcdError("unavailable", { code: Code.unavailable, message });
 }
@@ -84,7 +91,7 @@ export class OtherClusterError extends EtcdError {
 
 /** No endpoint can serve calls. */
 export class NoMemberError extends EtcdError {
-  /** By endpoint. */
+  /** The failure of each endpoint. */
   readonly failures: ReadonlyMap<string, EtcdError>;
 
   constructor(failures: ReadonlyMap<string, EtcdError>) {

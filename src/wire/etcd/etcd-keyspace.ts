@@ -29,7 +29,7 @@ type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdC
 
 export class EtcdKeyspace implements Keyspace {
   readonly #client: Client;
-  /** The quota changes only when a member restarts, so its metrics are read once a minute. */
+  /** The cached quota. It only changes when a member restarts, so the metrics are read at most once a minute. */
   #quota: { readonly bytes: number | undefined; readonly until: number } | undefined;
 
   constructor(client: Client) {
@@ -73,7 +73,7 @@ export class EtcdKeyspace implements Keyspace {
 
   async tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined> {
     const deadline = performance.now() + timeoutMs;
-    // This read saves the cluster three writes for each client that does not get the lock.
+    // Check with a read first. That saves the cluster three writes for each client that would not get the lock.
     if ((await this.range({ key, countOnly: true }, timeoutMs)).count > 0) return undefined;
     const { id, lost, release } = await holdLease(this.#client, ttlSeconds, deadline - performance.now());
     let lock: HeldLock | undefined;
@@ -85,7 +85,8 @@ export class EtcdKeyspace implements Keyspace {
       if (succeeded) lock = { fence: { key, modRevision: revision }, lost, release };
       return lock;
     } finally {
-      // This also frees a lock that was taken by a transaction with an unknown outcome.
+      // If the transaction's outcome is unknown, it may have taken the lock. Revoking the lease frees the lock in that
+      // case too.
       if (lock === undefined) void release();
     }
   }
@@ -111,7 +112,10 @@ export class EtcdKeyspace implements Keyspace {
   }
 }
 
-/** Buffer takes small arrays from a pool, while TextEncoder allocates each one, which costs five times as much. */
+/**
+ * Encodes text as UTF-8. Buffer takes small arrays from a pool, whereas TextEncoder allocates each one, which costs
+ * five times as much.
+ */
 function bytesOf(text: string): Uint8Array {
   return Buffer.from(text);
 }

@@ -1,7 +1,9 @@
 /**
- * Chooses the member that gets a client's calls. A linearizable read probes the member, because it fails in every
- * case that matters: the member is dead, paused, cut off from the client, or cut off from the quorum. HTTP/2 pings miss
- * the last case, and etcd allows only one in 5 s. A slow member is left only for one that answers first.
+ * Chooses the member that receives a client's calls.
+ *
+ * The member is probed with a linearizable read, because such a read fails in every case that matters: the member is
+ * dead, paused, cut off from the client, or cut off from the quorum. HTTP/2 pings would miss the last case, and etcd
+ * only allows one every 5 s. If the member is merely slow, the client only switches when another member responds first.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -32,7 +34,7 @@ export class Failover {
   /** The connections whose first probe is in progress, by endpoint. */
   readonly #candidates = new Map<string, MemberConnection>();
   readonly #failures = new Map<string, EtcdError>();
-  /** The allowances of the endpoints whose last probe failed. */
+  /** The handshake timeouts of the endpoints whose last probe failed, kept for the next attempt. */
   readonly #allowances = new Map<string, HandshakeAllowance>();
   #endpoints: readonly string[] = [];
   #lookupFailure = "the lookup of the endpoints has not finished";
@@ -73,14 +75,18 @@ export class Failover {
     this.#dropCandidates();
   }
 
-  /** Also renews an expired token. @throws EtcdError if the member cannot serve calls. */
+  /**
+   * Checks that the member can serve calls, and renews an expired auth token along the way.
+   * @throws EtcdError if the member cannot serve calls.
+   */
   async probe(member: MemberConnection, timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
     const request = newRangeRequest({ key: utf8Encode(this.#options.probeKey), countOnly: true });
     try {
       const { header } = await member.call(KV.Range, request, performance.now() + timeoutMs);
       if (header !== undefined) this.#observe(header);
     } catch (error) {
-      // Every member would reject the same credentials, and the calls report that better.
+      // A rejection, such as of a wrong password, is no reason to fail over: every member would do the same, and the
+      // real calls will report it.
       if (toEtcdError(error, true).outcome !== "rejected") throw error;
     }
   }
@@ -123,7 +129,7 @@ export class Failover {
       if (endpoint !== this.#current?.endpoint && !this.#candidates.has(endpoint)) void this.#try(endpoint);
   }
 
-  /** A failed lookup keeps the known endpoints. */
+  /** Refreshes the endpoints. If the lookup fails, the known endpoints are kept. */
   async #lookUp(lookup: () => Promise<readonly string[]>): Promise<void> {
     this.#nextLookupAt = Number.POSITIVE_INFINITY;
     try {
@@ -167,7 +173,8 @@ export class Failover {
   #observe({ clusterId, raftTerm }: ResponseHeader): void {
     this.#clusterId ??= clusterId;
     if (clusterId !== this.#clusterId) throw new OtherClusterError(clusterId, this.#clusterId);
-    // A write that was forwarded to the old leader may be lost, and etcd would report that only after 7 s.
+    // A new term means an election. A write that was forwarded to the old leader may be lost, and etcd would take 7 s
+    // to report that, so fail the pending calls now.
     if (raftTerm !== this.#term) this.#current?.abandonCalls();
     this.#term = raftTerm;
   }

@@ -26,7 +26,12 @@ const RENEW_RETRY_MS = 500;
 /** A lease that cannot be revoked within this time is left to expire. */
 const REVOKE_TIMEOUT_MS = 2000;
 
-/** @param timeoutMs The limit for granting the lease. @param wantedId 0 lets the cluster choose. @throws RpcError */
+/**
+ * Grants a lease, and keeps renewing it until it is released or lost.
+ * @param timeoutMs The limit for granting the lease.
+ * @param wantedId The ID to request, or 0 to let the cluster choose.
+ * @throws RpcError
+ */
 export async function holdLease(
   client: Caller,
   ttlSeconds: number,

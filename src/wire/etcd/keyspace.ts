@@ -32,7 +32,7 @@ export interface RangeResult {
   readonly more: boolean;
 }
 
-/** Compares the last change of every key in the span with `modRevision`. A missing key has revision 0. */
+/** Compares the mod revision of every key in the span with `modRevision`. A missing key has revision 0. */
 export interface Condition extends KeySpan {
   readonly modRevision: number;
   /** The default is `equal`. */
@@ -79,7 +79,7 @@ export interface Keyspace {
    * aborts. Throws after a compaction or a failover, so that the caller knows when it is out of date.
    */
   watch(span: KeySpan, startRevision: number, signal: AbortSignal): AsyncIterable<readonly KeyEvent[]>;
-  /** @returns undefined if another client holds the lock. */
+  /** Takes a lock without waiting for it. Returns undefined if another client holds it. */
   tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined>;
   /** Returns the bytes in use in one member's database, and its quota if the member reveals it. */
   space?(timeoutMs: number): Promise<{ readonly used: number; readonly capacity: number | undefined }>;
@@ -88,11 +88,14 @@ export interface Keyspace {
 
 /** A key with a lease that is renewed in the background. */
 export interface HeldLock {
-  /** True while the lock is held. A paused process learns late of a loss, so its writes must check this condition. */
+  /**
+   * A condition that is true while the lock is held. Writes must include it, because a paused process may not know yet
+   * that it has lost the lock.
+   */
   readonly fence: Condition;
   /** Aborts when the lease may have expired, or was released. */
   readonly lost: AbortSignal;
-  /** Never throws, because a lease that cannot be revoked expires. */
+  /** Releases the lock. It never throws, because a lease that cannot be revoked will expire anyway. */
   release(): Promise<void>;
 }
 

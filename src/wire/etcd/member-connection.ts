@@ -38,7 +38,7 @@ const HEADERLESS: ReadonlySet<string> = new Set(
   [Maintenance.MoveLeader, Maintenance.Defragment, Maintenance.Alarm].map(({ path }) => path),
 );
 
-/** Another member has answered than the one that the connection was made for. */
+/** A response came from a different member than the one that the connection was made for. */
 export class WrongMemberError extends EtcdError {
   constructor(message: string) {
     super("unavailable", { code: Code.unavailable, message });
@@ -55,7 +55,10 @@ export class MemberConnection {
   /** Concurrent calls share one login. */
   #token: Promise<string | undefined> | undefined;
 
-  /** With an identity, the connection is never reopened, and it ends at the first response from another member. */
+  /**
+   * If `identity` is given, the connection is never reopened, and it is closed as soon as a response comes from a
+   * different member.
+   */
   constructor(
     endpoint: string,
     {
@@ -83,8 +86,10 @@ export class MemberConnection {
   }
 
   /**
-   * Checks the identity, and that the member has a leader, without logging in. Recent releases of etcd deny the status and the member list to a client
-   * without a token, but even the rejection of a watch has a header. @throws RpcError
+   * Checks, without logging in, that the member has the expected identity and has a leader. It opens a watch, because
+   * recent etcd releases deny the status and the member list to a client without a token, whereas even a rejected watch
+   * has a response header.
+   * @throws RpcError
    */
   async prove(): Promise<void> {
     const stream = await this.#grpc.stream(Watch.Watch, {
@@ -96,7 +101,11 @@ export class MemberConnection {
     throw unavailable("the member ended the watch");
   }
 
-  /** Makes one attempt, or two if the token has expired. @param deadline A time of `performance.now()`. @throws EtcdError */
+  /**
+   * Makes a unary call. It is only retried once, after a new login, if the auth token has expired.
+   * @param deadline A `performance.now()` value.
+   * @throws EtcdError
+   */
   async call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
     for (let mayRenew = this.#user !== undefined; ; mayRenew = false) {
       const login = (this.#token ??= this.#logIn());
@@ -114,7 +123,7 @@ export class MemberConnection {
     }
   }
 
-  /** Uses the token of the last call. @throws RpcError */
+  /** Opens a stream with the auth token of the last call. @throws RpcError */
   async stream<Q, R>(method: ClientMethod<Q, R>, signal: AbortSignal): Promise<GrpcClientStream<Q, R>> {
     return this.#grpc.stream(method, { signal, metadata: { ...REQUIRE_LEADER, token: await this.#token } });
   }
@@ -175,7 +184,7 @@ function newController(): AbortController {
   return controller;
 }
 
-/** Waits for work that other calls share, and that continues after this call's deadline. */
+/** Waits for `work` until the deadline. The work itself is not cancelled, because other calls share it. */
 function byDeadline<T>(work: Promise<T>, deadline: number): Promise<T> {
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(new EtcdError("unavailable", DEADLINE_EXCEEDED));

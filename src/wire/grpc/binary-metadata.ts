@@ -3,7 +3,7 @@
  */
 import { decodeBase64 } from "#lib/bytes/base64.ts";
 
-/** @returns undefined if the text is not valid base64. */
+/** Returns the decoded bytes, or undefined if the text is not valid base64. */
 export function decodeBinary(text: string): Uint8Array | undefined {
   // Padding must be correct if it is present.
   return decodeBase64(text.endsWith("=") ? text : text.padEnd(Math.ceil(text.length / 4) * 4, "="));

@@ -1,12 +1,18 @@
-/** Admits the HTTP/2 requests that are not gRPC to an HTTP/1.1 server in this process. */
+/** Serves the HTTP/2 requests that are not gRPC with an HTTP/1.1 server in this process, and limits their number. */
 import type { RequestListener, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { http } from "#lib/node-http.ts";
 
-/** Open requests of one connection; more get 503. Each costs an HTTP/1.1 client and server, about 30 KB. */
+/**
+ * The most open requests on one connection. Further ones get status 503. Each request needs its own HTTP/1.1 client and
+ * server, which take about 30 KB.
+ */
 const CONNECTION_REQUESTS_MAX = 1000;
-/** Open requests of all connections. Beyond it, only connections with fewer than `FAIR_REQUESTS` get another. */
+/**
+ * Once this many requests are open across all connections, a connection may only open another if it has fewer than
+ * `FAIR_REQUESTS`.
+ */
 const REQUESTS_MAX = 2000;
 const FAIR_REQUESTS = 4;
 
@@ -26,7 +32,7 @@ export class Bridge {
       listener,
     );
     this.#server.maxHeadersCount = 0;
-    // The stream has its own limits, and may be quiet for any time.
+    // No timeouts here: the HTTP/2 stream has its own limits, and may be idle for any length of time.
     this.#server.requestTimeout = 0;
     this.#server.headersTimeout = 0;
   }

@@ -56,7 +56,10 @@ export class BridgedRequest extends Stream {
     this.#startLater();
   }
 
-  /** It never starts at once, so a request that is reset right away costs almost nothing (CVE-2023-44487). */
+  /**
+   * Starts the request in a later turn, never at once, so that a request that is reset right away costs almost nothing
+   * (CVE-2023-44487).
+   */
   #startLater(): void {
     this.connection.lane.later(() => {
       if (this.isClosed) return;
@@ -65,7 +68,7 @@ export class BridgedRequest extends Stream {
   }
 
   received(bytes: Uint8Array, from: number, to: number): void {
-    // A copy does not pin the whole buffer that the socket has read.
+    // Copy the bytes, because a view would keep the socket's whole read buffer alive.
     if (this.hold(to - from)) this.#body.push(Buffer.from(bytes.subarray(from, to)));
   }
 
@@ -129,7 +132,10 @@ export class BridgedRequest extends Stream {
     this.#serverEnd?.destroy();
   }
 
-  /** Keeps one write in flight, so that a body of tiny frames becomes few chunks. */
+  /**
+   * Forwards the buffered body. Only one write is in flight at a time, so that many tiny frames are merged into a few
+   * chunks.
+   */
   #passBodyOn(): void {
     const request = this.#request;
     if (request === undefined || request.writableEnded || request.destroyed || this.#isWriting) return;

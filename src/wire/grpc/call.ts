@@ -30,11 +30,11 @@ import { NO_ROOM } from "./when-room.ts";
  */
 const WRITE_BYTES_MAX = 131_072;
 const WRITE_BYTES_LOW = 32_768;
-/** A stream with at most this much unsent may write without room, so that leases are still renewed. */
+/** With at most this much unsent, a stream may write even if the room is full, so that leases are still renewed. */
 const WRITE_BYTES_FREE = 256;
 /** A write resets its stream if more than this is still unsent. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
-/** A frame can hold thousands of a stream's messages, and compressed input can expand a thousandfold. */
+/** Streamed or gzip frames are read in such pieces: one can hold thousands of messages, or expand a thousandfold. */
 const PIECE_BYTES = 256;
 
 const OPEN: readonly string[] = Object.freeze([":status", "200", "content-type", "application/grpc"]);
@@ -140,7 +140,8 @@ export class GrpcCall
   }
 
   message(flag: number, bytes: Uint8Array): boolean {
-    // A unary request stays in memory until its status, so further long ones wait in the client until then.
+    // A unary request stays in memory until its status is sent, so it keeps its reservation until then. Meanwhile,
+    // further long messages wait at the client.
     if (this.#served?.method.type !== "unary") this.#endLong();
     let message: Uint8Array;
     try {
@@ -255,7 +256,10 @@ export class GrpcCall
     return false;
   }
 
-  /** The message is not compressed, because its compressed length is not known in advance. */
+  /**
+   * Starts a message of `length` bytes that is written in parts. It is not compressed, because the compressed length
+   * would not be known in advance.
+   */
   startParts(length: number): PartWriter {
     const { connection } = this;
     this.#isInParts = true;
@@ -461,7 +465,7 @@ export class GrpcCall
     if (this.#isHandled) return;
     if (status === NO_ROOM) this.#retrySeconds = 1;
     this.fail(status);
-    // The handler of a stream does not know that it has ended, and must release what it holds.
+    // Cancel a streaming call, so that its handler learns that it has ended and releases its resources.
     if (this.#served?.method.type !== "unary") this.cancel(status, this.#host.logger);
   }
 

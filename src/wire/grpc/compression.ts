@@ -13,7 +13,9 @@ const BEST_SPEED = { level: 1 };
 const zlib = (): typeof import("node:zlib") => process.getBuiltinModule("node:zlib");
 
 /**
- * @param flag The compressed flag of the message's prefix. @param encoding The call's `grpc-encoding`.
+ * Decompresses a message if it is compressed, and otherwise returns it as it is.
+ * @param flag The compressed flag of the message's prefix.
+ * @param encoding The call's `grpc-encoding`.
  * @throws RpcError with the text of grpc-go's `checkRecvPayload` and `decompress`.
  */
 export function decompressed(

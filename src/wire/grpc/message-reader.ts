@@ -1,9 +1,13 @@
 /** Splits a stream's bytes into messages. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`, Length-Prefixed-Message. */
 
 export interface MessageSink {
-  /** Announces a message of this length. @returns false to stop the reader permanently. */
+  /** Called with the length of the next message. Returning false stops the reader permanently. */
   begins(length: number): boolean;
-  /** @param flag 1 if compressed, otherwise 0. @param bytes May be a view of the input. @returns false to stop. */
+  /**
+   * Called with each complete message. Returning false stops the reader.
+   * @param flag 1 if the message is compressed, otherwise 0.
+   * @param bytes May be a view of the input.
+   */
   message(flag: number, bytes: Uint8Array): boolean;
 }
 

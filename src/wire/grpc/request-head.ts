@@ -55,7 +55,10 @@ export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const PSEUDO_FIELDS: ReadonlySet<string> = new Set([":method", ":scheme", ":authority", ":path"]);
 
-/** @param headers Alternating names and values. @returns undefined for a malformed request (RFC 9113 §8.1.1). */
+/**
+ * Parses a request's headers, given as alternating names and values.
+ * @returns undefined for a malformed request (RFC 9113 §8.1.1).
+ */
 export function readHead(headers: readonly string[]): RequestHead | undefined {
   const pseudo = new Map<string, string>();
   let at = 0;
@@ -90,7 +93,10 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
   };
 }
 
-/** @param headers Alternating names and values. @returns their lengths plus 32 bytes a pair (RFC 9113 §6.5.2). */
+/**
+ * Returns the size of a header list: the lengths of its names and values, plus 32 bytes for each pair (RFC 9113
+ * §6.5.2).
+ */
 export function headerListBytes(headers: readonly string[]): number {
   return headers.reduce((bytes, text) => bytes + text.length + 16, 0);
 }
@@ -130,7 +136,7 @@ function readGrpc(method: string, fields: readonly string[]): GrpcHead | undefin
   };
 }
 
-/** @returns undefined if the content type is not gRPC. */
+/** Returns the subtype, such as `proto` in `application/grpc+proto`, or undefined if the content type is not gRPC. */
 function subtypeOf(contentType: string): string | undefined {
   if (contentType === GRPC) return "";
   if (!contentType.startsWith(GRPC)) return undefined;

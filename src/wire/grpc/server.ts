@@ -28,7 +28,7 @@ export interface GrpcLimits {
   readonly receiveBytesMax: number;
   /** Calls that one connection may have open: `--max-concurrent-streams`. Never more than 65,536. */
   readonly concurrentStreamsMax: number;
-  /** Rejects compressed calls, in which a byte can cause a thousand times the usual work. */
+  /** Rejects compressed calls, because one compressed byte can cause a thousand times the usual work. */
   readonly rejectsGzip?: boolean;
 }
 
@@ -49,7 +49,9 @@ export interface GrpcServerOptions {
 
 /** Caps the open streams of one connection regardless of flags, because even an idle stream costs memory. */
 const STREAMS_MAX = 65_536;
-/** Open streams of all connections; more are refused. An idle watch stream costs about 2 KB. */
+/**
+ * The most open streams across all connections. Further ones get REFUSED_STREAM. An idle watch stream costs about 2 KB.
+ */
 const ALL_STREAMS_MAX = 400_000;
 /** SETTINGS_MAX_HEADER_LIST_SIZE. It is generous because auth tokens can be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
@@ -101,7 +103,8 @@ export class GrpcServer {
       return;
     }
     this.#connections.add(new Http2Connection(socket, this.#host, performance.now()));
-    // After a pause of this process, pending input is read before any client is found silent.
+    // Tick in an immediate, so that after a pause of this process, pending input is read before any client is
+    // considered silent.
     this.#ticker ??= setInterval(() => setImmediate(() => this.#tick()), this.#tickMs);
   }
 
@@ -110,7 +113,10 @@ export class GrpcServer {
     for (const connection of this.#connections) connection.tick(now);
   }
 
-  /** Refuses new calls and waits until all connections have closed. It destroys any that remain after `deadlineMs`. */
+  /**
+   * Stops accepting calls, and waits until all connections have closed. Connections that remain after `deadlineMs` are
+   * destroyed.
+   */
   async close(deadlineMs: number): Promise<void> {
     assert(this.#onAllClosed === undefined, () => "the gRPC server is closed twice");
     const { promise: allClosed, resolve } = Promise.withResolvers<void>();

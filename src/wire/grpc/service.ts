@@ -124,7 +124,7 @@ export function unary<Request, Response>(
     return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
   };
   const sizeOf = (request: Request, length: number): number => length + (estimate?.(request) ?? lastBytes);
-  // A closure inside `answer` would be allocated for every call.
+  // This is defined out here, because a closure inside `handle` would be allocated for every call.
   const runLater = (request: Request, length: number, call: Call): Message | Promise<Message> =>
     whenRoom(
       call,
@@ -224,7 +224,7 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
   }
 }
 
-/** @throws RpcError with the text of grpc-go's `recv` if the message is malformed. */
+/** Decodes a request. @throws RpcError with the text of grpc-go's `recv` if the message is malformed. */
 function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
   try {
     return decode(message);
@@ -243,7 +243,7 @@ function decodesNothing(): never {
   throw SECOND_MESSAGE;
 }
 
-/** Waits for a method's answer, and joins its pieces in the caller's lane. */
+/** Waits for a method's response, and joins its pieces into one buffer in the caller's lane. */
 export async function wholeMessage(answer: Message | Promise<Message>, call: Call): Promise<Uint8Array> {
   const message = await answer;
   return message instanceof Uint8Array ? message : call.lane.inSlices(joined(message));

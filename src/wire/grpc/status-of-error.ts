@@ -5,7 +5,7 @@ import { Code, RpcError } from "../proto/rpc-error.ts";
 
 const INTERNAL = new RpcError(Code.internal, INTERNAL_ERROR);
 
-/** @returns the error itself if it is an RpcError. Any other error is logged and becomes Internal. */
+/** Returns an RpcError as it is. Any other error is logged as a bug and becomes Internal. */
 export function statusOfError(logger: Logger, path: string, error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   logBug(logger, path, error);

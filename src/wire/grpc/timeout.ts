@@ -15,7 +15,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const LENGTH_MIN = 2;
 const LENGTH_MAX = 9;
 
-/** @returns milliseconds, or grpc-go's error text. */
+/** Returns the timeout in milliseconds, or grpc-go's error message if it is invalid. */
 export function parseTimeout(text: string): number | string {
   const quoted = JSON.stringify(text);
   if (text.length < LENGTH_MIN) return `transport: timeout string is too short: ${quoted}`;

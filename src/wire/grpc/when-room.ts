@@ -11,7 +11,10 @@ interface WaitingCall {
   onCancel(listener: () => void): void;
 }
 
-/** A decoded request may be this many times as large as its message. The estimate of its response is also a bound. */
+/**
+ * A decoded request may take this many times as much memory as its message. The amount that is counted is capped at the
+ * estimate of the response.
+ */
 const DECODED_FACTOR = 32;
 
 /** The transports recognize this instance, and ask the client to retry after one second. */
@@ -21,9 +24,11 @@ export const NO_ROOM: RpcError = new RpcError(
 );
 
 /**
- * Reserves `size()` bytes and runs `work`. The size is taken again after a wait, because it may have grown.
- * @param requestBytes The size of a request that has changed nothing yet. Only such a call may be rejected.
- * @throws RpcError resourceExhausted, or the reason of the call's cancellation
+ * Reserves `size()` bytes for the response and then runs `work`, waiting for room if necessary. After a wait, `size` is
+ * called again, because the response may have grown.
+ * @param requestBytes The size of the request. Pass it only if the request has not changed anything yet, because it
+ * allows the call to be rejected instead of waiting.
+ * @throws RpcError resourceExhausted, or the reason why the call was cancelled.
  */
 export function whenRoom<T>(
   call: WaitingCall,

@@ -14,7 +14,8 @@ export interface AllowedNames {
 }
 
 /**
- * @returns a function that throws etcd's error for a disallowed certificate, or undefined if all are allowed.
+ * Returns a function that throws etcd's error for a certificate whose name is not allowed, or undefined if all names
+ * are allowed.
  * @throws UsageError if both lists are given.
  */
 export function nameCheck({

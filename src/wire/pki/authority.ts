@@ -47,7 +47,7 @@ export const authorityFiles = (folder: string) => ({
   crlFile: join(folder, "crl.der"),
 });
 
-/** @throws RefusedError file_exists; EnvironmentError */
+/** Creates a new CA in `folder`. @throws RefusedError file_exists; EnvironmentError */
 export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
   const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
@@ -59,12 +59,12 @@ export function createAuthority(folder: string, commonName: string, lifeMs: numb
     issueCertificate({ ...request, key }, datesFrom(now, lifeMs), "self"),
   );
   const authority = openAuthority(folder);
-  // An empty revocation list lets flags name the file from the start.
+  // Write an empty revocation list, so that flags can name the file from the start.
   revoke(authority, [], now);
   return authority;
 }
 
-/** @throws RefusedError no_authority; EnvironmentError naming the unusable file. */
+/** Loads the CA in `folder`. @throws RefusedError no_authority; EnvironmentError naming the unusable file. */
 export function openAuthority(folder: string): Authority {
   const { caFile, keyFile, crlFile } = authorityFiles(folder);
   if (!existsSync(caFile)) {
@@ -174,7 +174,7 @@ export function addDerList(authority: Authority, now: Date): void {
   if (!existsSync(authority.crlFile) && revocationFiles(authority).length > 0) revoke(authority, [], now);
 }
 
-/** @throws EnvironmentError */
+/** Whether the certificate is on one of the folder's revocation lists. @throws EnvironmentError */
 export function isRevoked(authority: Pick<Authority, "crlFile">, { serialNumber }: X509Certificate): boolean {
   return readLists(authority).some((list) => revokedSerials(list).has(BigInt(`0x${serialNumber}`)));
 }
@@ -200,7 +200,7 @@ export function certificateFiles(folder: string): readonly string[] {
     .filter((path) => readCertificateFile(path).includes("-----BEGIN CERTIFICATE-----"));
 }
 
-/** Verifies the signature, not only the names. */
+/** Whether a certificate is self-signed. It verifies the signature instead of only comparing the names. */
 export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedBy(certificate, certificate);
 
 function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: KeyObject) => string): void {
@@ -233,7 +233,7 @@ function datesWithin(
   return { notBefore, notAfter: notAfter < validToDate ? notAfter : validToDate };
 }
 
-/** @throws EnvironmentError */
+/** Reads all certificates of a PEM file. @throws EnvironmentError */
 export function readCertificates(path: string): readonly X509Certificate[] {
   return certificatesIn(path, readCertificateFile(path));
 }

@@ -1,4 +1,4 @@
-/** What can be wrong with a certificate. Scripts see these codes. Pure. */
+/** The codes for the problems that a certificate can have. They are visible to scripts. Pure. */
 export type CertificateFaultCode =
   | "usage_missing"
   | "name_missing"

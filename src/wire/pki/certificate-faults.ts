@@ -34,7 +34,10 @@ export const dayOf = (date: Date): string => date.toISOString().slice(0, 10);
 export const daysUntil = (date: Date, now: Date): number =>
   Math.floor((date.getTime() - now.getTime()) / DAY_MS);
 
-/** An ACME client renews with a third of the lifetime left, which can be far less than a manual renewal needs. */
+/**
+ * Whether less than a quarter of the certificate's lifetime is left. This is the check for ACME certificates, which are
+ * renewed when a third is left. That can be far fewer days than `EXPIRES_SOON_DAYS`.
+ */
 export function isRenewalOverdue({ validFromDate, validToDate }: X509Certificate, now: Date): boolean {
   return validToDate.getTime() - now.getTime() < (validToDate.getTime() - validFromDate.getTime()) / 4;
 }
@@ -69,7 +72,10 @@ export function certificateFaults(
   return faults;
 }
 
-/** The service names an SRV target after the member's ID, which is unknown when its certificate is made. */
+/**
+ * Says how to get a certificate for `host`. An SRV target needs a wildcard, because the discovery service names it
+ * after the member's ID, which is not known yet when the certificate is created.
+ */
 function nameAdvice(host: string): string {
   const domain = /^[0-9a-f]{12,16}(?:-client)?\.([\w.-]+?)\.?$/.exec(host)?.[1];
   return domain === undefined
@@ -100,7 +106,10 @@ function* faultsOfDates(
   }
 }
 
-/** A certificate without the extended key usage extension is valid for every purpose. */
+/**
+ * Returns the purposes that a certificate allows. Without the extended key usage extension, it is valid for every
+ * purpose.
+ */
 export function purposesOf({ keyUsage }: X509Certificate): readonly ("server" | "client")[] {
   const all = ["server", "client"] as const;
   // Node's types omit that `keyUsage` can be undefined.

@@ -60,7 +60,10 @@ export interface CertificateRequest {
 
 const PURPOSES = { server: id_kp_serverAuth, client: id_kp_clientAuth } as const;
 
-/** @param issuer `self` creates a self-signed certificate. @returns PEM. */
+/**
+ * Issues a certificate and returns it as PEM.
+ * @param issuer `self` creates a self-signed certificate.
+ */
 export function issueCertificate(
   request: CertificateRequest,
   dates: ValidityPeriod,
@@ -104,7 +107,10 @@ export function reissueCertificate(
   return signed(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
 }
 
-/** @param issuer A bare key creates a self-signed certificate. */
+/**
+ * Signs a certificate and returns it as PEM.
+ * @param issuer A bare key creates a self-signed certificate.
+ */
 function signed(
   content: TBSCertificate,
   serial: Buffer,

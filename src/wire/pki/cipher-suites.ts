@@ -37,9 +37,9 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * @param names Go's names, in order of preference. @returns the `ciphers` option of node:tls, undefined for its
- *   default.
- * @throws UsageError for a name that Go does not know (etcd's text), or a suite that this TLS library lacks.
+ * Returns the `ciphers` option for node:tls, or undefined to use Node's default.
+ * @param names Go's names, in order of preference.
+ * @throws UsageError for a name that Go does not know (with etcd's text), or a suite that this TLS library lacks.
  */
 export function opensslCiphers(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;

@@ -23,7 +23,10 @@ export interface ClientTlsOptions {
   readonly protocol?: TlsProtocol;
 }
 
-/** @throws EnvironmentError naming the unreadable or unusable file. */
+/**
+ * Loads a client's TLS files, which are reloaded whenever they change.
+ * @throws EnvironmentError naming the unreadable or unusable file.
+ */
 export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
   const paths = [trustedCaFile, files?.certFile, files?.keyFile].filter((path) => path !== undefined);

@@ -5,7 +5,10 @@ interface NamedCertificate {
   readonly subject?: { readonly CN?: string | readonly string[] | undefined };
 }
 
-/** Returns the last of several common names, as Go does. Allow lists and authentication must agree on this. */
+/**
+ * Returns a certificate's common name. If it has several, the last one counts, as in Go. Allow lists and authentication
+ * must agree on this.
+ */
 export function commonNameOf({ subject }: NamedCertificate): string | undefined {
   const name = subject?.CN;
   return typeof name === "string" ? name : name?.at(-1);

@@ -6,7 +6,10 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 
-/** @param host A name or an IP address. An IPv6 address may be in brackets. */
+/**
+ * Whether the certificate is valid for a host.
+ * @param host A name or an IP address. An IPv6 address may be in brackets.
+ */
 export function matchesHost(certificate: X509Certificate, host: string): boolean {
   const bare = host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
   if (isIP(bare) !== 0) return certificate.checkIP(withoutZone(bare)) !== undefined;
@@ -16,7 +19,10 @@ export function matchesHost(certificate: X509Certificate, host: string): boolean
 /** Matches consecutive entries without gaps. Node writes a name that contains a comma or quote as a JSON string. */
 const ENTRY = /(?:, )?([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
 
-/** Leaves out other kinds of names, such as URIs and email addresses. */
+/**
+ * Returns the DNS names and IP addresses among the subject alternative names. Other kinds, such as URIs and email
+ * addresses, are left out.
+ */
 export function alternativeNames({ subjectAltName = "" }: X509Certificate): Record<"dns" | "ip", string[]> {
   const dns: string[] = [];
   const ip: string[] = [];

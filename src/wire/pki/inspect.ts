@@ -26,7 +26,7 @@ export interface CertificateReport {
   readonly faults: readonly CertificateFault[];
 }
 
-/** @throws EnvironmentError if the file contains no certificate. */
+/** Returns a report for each certificate in a file. @throws EnvironmentError if the file contains no certificate. */
 export function inspectFile(file: string, now: Date): readonly CertificateReport[] {
   const certificates = readCertificates(file);
   return certificates.map((certificate, at) => {

@@ -8,7 +8,10 @@ import { syncPath } from "#lib/files/sync-directory.ts";
 export const KEY_MODE = 0o600;
 export const CERTIFICATE_MODE = 0o644;
 
-/** Also creates the folder. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
+/**
+ * Writes a file that must not exist yet, and creates its folder if necessary.
+ * @throws RefusedError file_exists; EnvironmentError certificate_unwritable
+ */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
     makeDirectory(dirname(path));
@@ -21,7 +24,7 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
   }
 }
 
-/** @throws RefusedError file_exists */
+/** Checks that nothing exists at `path`. @throws RefusedError file_exists */
 export function refuseExisting(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
   throw new RefusedError("file_exists", `${path} already exists`, { advice, cause });
@@ -38,8 +41,9 @@ export function replaceFile(path: string, content: string | Uint8Array): void {
 }
 
 /**
- * Creates or replaces a file atomically, for its owner alone. Also creates the folder.
- * @param adjust Runs before the file gets its name. @throws EnvironmentError certificate_unwritable
+ * Atomically creates or replaces a file that only its owner can read, and creates its folder if necessary.
+ * @param adjust Called with the temporary file before it is renamed.
+ * @throws EnvironmentError certificate_unwritable
  */
 export function writePrivateFile(
   path: string,

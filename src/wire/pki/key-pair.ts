@@ -15,7 +15,10 @@ export interface KeyPairFiles {
   readonly keyFile: string;
 }
 
-/** @throws EnvironmentError naming the file that is invalid or does not match the other. */
+/**
+ * Checks that a certificate and a key are valid and belong together.
+ * @throws EnvironmentError naming the file that is invalid or does not match the other.
+ */
 export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
   const served = certificateIn(certFile, pair.cert);
   if (!served.checkPrivateKey(privateKeyIn(keyFile, pair.key))) {
@@ -57,7 +60,7 @@ export function missingIssuer(certificates: readonly X509Certificate[]): string 
   return top && oneLine(top.issuer);
 }
 
-/** @throws EnvironmentError if the file has no key, or the key needs a passphrase. */
+/** Parses a PEM private key. @throws EnvironmentError if the file has no key, or the key needs a passphrase. */
 export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof createPrivateKey> {
   try {
     return createPrivateKey(pem);

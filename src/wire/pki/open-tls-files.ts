@@ -4,7 +4,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { openClientTls } from "./client-tls.ts";
 import type { ClientTls, TlsFiles } from "./tls.ts";
 
-/** @throws EnvironmentError naming the unreadable or unusable file. */
+/** Loads the files. @throws EnvironmentError naming the unreadable or unusable file. */
 export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
   return openClientTls(
     {

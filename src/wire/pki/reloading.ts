@@ -13,7 +13,8 @@ export type Reloading<T> = () => T;
 type FileKind = "certificate" | "key";
 
 /**
- * @param make Throws an EnvironmentError that names the file.
+ * Builds a value from files, and returns a getter that rebuilds it whenever the files have changed.
+ * @param make Builds the value. If a file is unusable, it throws an EnvironmentError that names the file.
  * @throws EnvironmentError if the files are unreadable or unusable at the start.
  */
 export function reloading<T>(

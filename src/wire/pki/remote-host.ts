@@ -21,7 +21,10 @@ const DNS: HostResolver = {
   addresses: (name) => systemResolver.addresses(name),
 };
 
-/** Rejects with etcd's error text. @param address The remote address of the client's socket. */
+/**
+ * Rejects with etcd's error message if the certificate does not match the client's address.
+ * @param address The remote address of the client's socket.
+ */
 export async function checkRemoteHost(
   certificate: X509Certificate,
   address: string,
@@ -41,7 +44,9 @@ export async function checkRemoteHost(
 }
 
 /**
- * @returns undefined if a name matches the address. Otherwise the last DNS error in parentheses, or an empty string.
+ * Checks a certificate's DNS names against an address.
+ * @returns undefined if a name matches. Otherwise it returns a suffix for the error message: the last DNS error in
+ * parentheses, or an empty string.
  */
 async function dnsMismatch(
   dns: readonly string[],

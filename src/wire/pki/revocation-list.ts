@@ -1,4 +1,4 @@
-/** Reads and writes lists of revoked certificates, which Node cannot (RFC 5280 §5). */
+/** Reads and writes certificate revocation lists (RFC 5280 §5), which Node has no API for. */
 import type { X509Certificate } from "node:crypto";
 import { AsnConvert } from "@peculiar/asn1-schema";
 import {
@@ -36,7 +36,7 @@ export interface CrlFile {
   readonly content: Buffer;
 }
 
-/** @throws EnvironmentError if the file is not a revocation list. */
+/** Returns the serial numbers on a revocation list. @throws EnvironmentError if the file is not such a list. */
 export function revokedSerials(list: CrlFile): ReadonlySet<bigint> {
   return serialsOf(revokedIn(list));
 }
@@ -50,10 +50,11 @@ const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> 
   new Set(revoked.map(serialOfEntry));
 
 /**
- * Creates a list that is valid as long as its issuer. etcd ignores the dates, but OpenSSL rejects all clients after
- * expiry.
- * @param certificates Each is revoked with the certificates that it renewed. @param before The lists to merge in.
- * @throws EnvironmentError if one of those lists is invalid.
+ * Creates a revocation list that is valid as long as its issuer. etcd ignores the dates, but OpenSSL rejects all
+ * clients once the list has expired.
+ * @param certificates The certificates to revoke. The earlier certificates that they renewed are revoked with them.
+ * @param before The existing lists, whose entries are kept.
+ * @throws EnvironmentError if one of the existing lists is invalid.
  */
 export function revocationList(
   issuer: Issuer,

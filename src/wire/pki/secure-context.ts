@@ -14,7 +14,7 @@ export interface TlsProtocol {
 
 export const DEFAULT_PROTOCOL: TlsProtocol = { minVersion: "TLSv1.2" };
 
-/** @throws EnvironmentError naming `paths` if OpenSSL rejects the options. */
+/** Checks that OpenSSL accepts the options. @throws EnvironmentError naming `paths` if it does not. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {
     nodeTls().createSecureContext(options);

@@ -18,7 +18,10 @@ export function newSerial(): Buffer {
   return serial;
 }
 
-/** @param before The previous serial number in hexadecimal. */
+/**
+ * Returns the serial number for a renewed certificate.
+ * @param before The previous serial number in hexadecimal.
+ */
 export function nextSerial(before: string): Buffer {
   const renewals = renewalsOf(before);
   if (renewals === undefined) return newSerial();

@@ -24,7 +24,10 @@ export interface ServerTlsOptions {
   readonly protocol?: TlsProtocol;
 }
 
-/** @throws EnvironmentError naming the unreadable or unusable file. */
+/**
+ * Loads a server's TLS files, which are reloaded whenever they change.
+ * @throws EnvironmentError naming the unreadable or unusable file.
+ */
 export async function openServerTls(options: ServerTlsOptions, logger: Logger): Promise<ServerTls> {
   const { files, trustedCaFile, protocol = DEFAULT_PROTOCOL } = options;
   const clientCertAuth = options.clientCertAuth === true || trustedCaFile !== undefined;

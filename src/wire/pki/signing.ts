@@ -37,7 +37,7 @@ export function identityOf(issuer: X509Certificate): IssuerIdentity {
   return { name: subject, keyId };
 }
 
-/** Method 1 of RFC 5280 §4.2.1.2. */
+/** Computes a key identifier by method 1 of RFC 5280 §4.2.1.2. */
 export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
   toArrayBuffer(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
 
@@ -47,7 +47,7 @@ export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
   return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
 }
 
-/** @param value An ASN.1 object. */
+/** Builds an extension whose `value` is an ASN.1 object. */
 export function extension(extnID: string, critical: boolean, value: unknown): Extension {
   return new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 }
@@ -75,7 +75,7 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   });
 }
 
-/** @throws RefusedError key_kind */
+/** Returns the identifier of the signature algorithm for a key. @throws RefusedError key_kind */
 export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
   const { oid: algorithm } = algorithmOf(key);
   return new AlgorithmIdentifier(
@@ -88,7 +88,7 @@ export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
   return toArrayBuffer(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
 }
 
-/** @param value An ASN.1 object. @returns its DER in PEM (RFC 7468). */
+/** Encodes an ASN.1 object as PEM (RFC 7468). */
 export function pemOf(label: string, value: unknown): string {
   const base64 = Buffer.from(AsnConvert.serialize(value)).toString("base64");
   return `-----BEGIN ${label}-----\n${base64.replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;

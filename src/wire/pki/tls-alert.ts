@@ -45,9 +45,10 @@ export function firstSecretIn(line: Buffer): Buffer | undefined {
 }
 
 /**
- * Builds the record to write to the raw socket. It must be the first record under this secret, before any session
- * ticket.
- * @param suiteName The standard name of the cipher suite. @returns undefined for an unknown suite.
+ * Builds the encrypted alert record, to be written to the raw socket. It must be the first record under this secret,
+ * before any session ticket.
+ * @param suiteName The standard name of the cipher suite.
+ * @returns undefined for an unknown suite.
  */
 export function firstAlert(suiteName: string, secret: Buffer, alert: Alert): Buffer | undefined {
   const suite = SUITES[suiteName];

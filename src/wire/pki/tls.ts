@@ -11,8 +11,10 @@ export interface ServerTls {
   material(): SecureContextOptions;
   /**
    * Checks a verified client for revocation, allowed names and its address. Call it once, right after the handshake.
-   * @returns undefined if no checks are configured. The promise rejects with etcd's error text.
-   * @throws Error in the cases that etcd rejects during the handshake, and therefore with an alert.
+   * @returns undefined if no checks are configured, and otherwise a promise that rejects with etcd's error message if
+   * the client is not admitted.
+   * @throws Error synchronously in the cases where etcd rejects the client during the handshake, and therefore sends an
+   * alert.
    */
   admit(socket: TLSSocket): Promise<void> | undefined;
 }

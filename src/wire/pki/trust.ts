@@ -15,7 +15,8 @@ export function systemAuthorities(): string[] {
 }
 
 /**
- * Without a CA file, trusts the system's CAs and `NODE_EXTRA_CA_CERTS`. Node's own default ignores the system's.
+ * Returns the TLS options that say which CAs to trust. Without a CA file, these are the system's CAs and
+ * `NODE_EXTRA_CA_CERTS`. They are listed explicitly because Node's default ignores the system's CAs.
  * @param ca The content of a CA file that the user has named. It replaces all other CAs.
  */
 export function chooseTrust(ca?: Buffer): Pick<SecureContextOptions, "ca" | "allowPartialTrustChain"> {

@@ -16,7 +16,7 @@ export const ETCD_VERSION = ETCD_RELEASES["3.5"];
 /** The oldest etcd version that may share a cluster with a node. It is sent to peers. */
 export const MIN_CLUSTER_VERSION = "3.0.0";
 
-/** @param version For example `3.6.14`. An unknown or unreadable version is treated as old. */
+/** Whether `version`, such as `3.6.14`, is `least` or newer. An unknown or unreadable version is treated as old. */
 export function isAtLeast(version: string | undefined, least: MinorVersion): boolean {
   if (version === undefined) return false;
   // This runs for every entry and request, so it builds no arrays.

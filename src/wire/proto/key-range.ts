@@ -13,14 +13,14 @@ export interface KeyRange {
 }
 
 /**
- * Both arguments are latin1 strings. An empty `rangeEnd` selects only `key`, and "\0" selects all keys from `key` on.
- * Any other `rangeEnd` that is not greater than `key` selects nothing.
+ * Returns the keys that a request selects. Both arguments are latin1 strings. An empty `rangeEnd` selects only `key`,
+ * and "\0" selects all keys from `key` on. Any other `rangeEnd` that is not greater than `key` selects nothing.
  */
 export function keyRange(key: string, rangeEnd: string): KeyRange {
   if (rangeEnd === "") return { start: key, end: `${key}\0`, isSingle: true };
   return { start: key, end: rangeEnd === OPEN_END ? undefined : rangeEnd, isSingle: false };
 }
 
-/** Like `keyRange`, for the bytes of a request. The result has latin1 strings. */
+/** Like `toKeyRange`, but takes the bytes of a request. The result has latin1 strings. */
 export const keyRangeOf = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
   keyRange(latin1Of(key), latin1Of(rangeEnd));

@@ -1,5 +1,6 @@
 /**
- * Member and cluster ids as etcd computes them: pure functions of what a cluster was bootstrapped with.
+ * Computes member and cluster IDs as etcd does. They depend only on the settings that the cluster was bootstrapped
+ * with.
  * Source: etcd `server/etcdserver/api/membership/{member,cluster}.go` (computeMemberId, genID). Pure.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
@@ -21,7 +22,10 @@ export function memberId(peerUrls: readonly string[], clusterToken: string, adde
   return firstBytes(sha1(utf8ToBytes(text)));
 }
 
-/** The cluster's 64-bit id: SHA-1 over the ids of its first members, ascending, eight bytes big-endian each. */
+/**
+ * Computes a cluster's 64-bit ID: SHA-1 over the IDs of its first members in ascending order, each as eight big-endian
+ * bytes.
+ */
 export function clusterId(memberIds: readonly bigint[]): bigint {
   const bytes = new Uint8Array(memberIds.length * ID_BYTES);
   const view = new DataView(bytes.buffer);

@@ -56,7 +56,10 @@ const V3_REQUESTS: Readonly<Record<number, string>> = {
   1302: "downgrade_info_set",
 };
 
-/** @throws RefusedError malformed_message: etcd of any version would stop at such an entry. */
+/**
+ * Decodes an entry's data.
+ * @throws RefusedError malformed_message. Every version of etcd would also stop at such an entry.
+ */
 export function decodePayload(data: Uint8Array): EntryPayload {
   if (data.length === 0) return { type: "empty" };
   return isBareRequest(data) ? { type: "v2", request: decodeRequest(data) } : decodeInternal(data);

@@ -57,8 +57,9 @@ export function* joined(message: Message): Steps<Uint8Array> {
 }
 
 /**
- * Encodes a response whose last field is a list.
- * @param head The other fields. @param encode Encodes a response that has only the given items.
+ * Encodes a response whose last field is a long list, in steps.
+ * @param head The encoded form of all other fields.
+ * @param encode Encodes a response that has only the given items.
  */
 export function* withList<T>(
   head: Uint8Array,

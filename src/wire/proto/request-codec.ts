@@ -14,7 +14,7 @@ const writer = new Writer();
 /** Blocks are large because a log holds many thousands of requests. */
 const slab = new Slab(64 * 1024);
 
-/** The result shares its buffer with other requests, and keeps all of it alive. */
+/** Encodes a request. The result shares its buffer with other requests, and keeps that whole buffer alive. */
 export function encodeRequest(request: Request): Uint8Array {
   writer.uint64(1, request.id);
   writer.string(2, request.method);
@@ -36,7 +36,7 @@ export function encodeRequest(request: Request): Uint8Array {
   return slab.copy(writer.view());
 }
 
-/** Absent fields are zero, empty or unset. @throws RefusedError malformed_message */
+/** Decodes a request. Absent fields are zero, empty or unset. @throws RefusedError malformed_message */
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new Reader(bytes, "v2 request");
   const request = { ...BLANK };

@@ -160,7 +160,10 @@ export function messageTooLarge(bytes: number, bytesMax: number): RpcError {
   );
 }
 
-/** The errors that etcd 3.6 changed from Unavailable. Its clients leave a learner only on the new code. */
+/**
+ * The errors whose code etcd 3.6 changed from Unavailable to FailedPrecondition. Its clients only switch away from a
+ * learner if they get the new code.
+ */
 const SINCE_36: ReadonlyMap<RpcError, RpcError> = new Map(
   [RPC_ERRORS.learnerUnsupported, RPC_ERRORS.notCapable, RPC_ERRORS.clusterVersionUnavailable].map(
     (error) => [error, new RpcError(Code.failedPrecondition, error.message)],

@@ -140,7 +140,7 @@ export class Reader {
     return this.#low | 0;
   }
 
-  /** Higher bits are dropped. */
+  /** Reads a uint32. Higher bits are dropped. */
   uint32(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
@@ -276,7 +276,7 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** Returns the encoded length in bytes, from 1 to 10. */
+/** Returns the size in bytes of a 64-bit varint, from 1 to 10. */
 export function varintSize64(value: bigint): number {
   wide[0] = value;
   const high = halves[HIGH] ?? 0;

@@ -1,7 +1,7 @@
 /**
- * Frees a browser from cookies that would lock it out. Any website of the same domain can set cookies for our host, and a
- * browser then sends up to 180 of them, with 4 KiB each. node:http2 resets such a request before a handler sees it, so we
- * write the response ourselves. Browsers always choose HTTP/2, so HTTP/1.1 needs nothing of the kind.
+ * Makes a browser delete cookies that would lock it out. Any website on the same domain can set cookies for our host,
+ * and a browser then sends up to 180 of them, with 4 KiB each. node:http2 resets such a request before a handler sees
+ * it, so we write the response ourselves. Browsers always choose HTTP/2, so HTTP/1.1 does not need this.
  */
 
 import type { Socket } from "node:net";
@@ -13,8 +13,9 @@ import { HpackEncoder } from "../grpc/http2/hpack-encoder.ts";
 import { ConnectionError, FRAME_HEAD_BYTES, FrameFlag, FrameType } from "../grpc/http2/http2.ts";
 
 /**
- * More cookies are deleted. These limits leave room for the other headers in a request of 16 KiB and 100 headers. Only the
- * cookies count, because otherwise a link with a long URL would sign a visitor out of the whole domain.
+ * Beyond either limit, the browser is told to delete its cookies. The limits leave room for the other headers in a
+ * request of 16 KiB and 100 headers. Only the cookies count, because otherwise a link with a long URL would sign a
+ * visitor out of the whole domain.
  */
 const COOKIE_BYTES_MAX = 10 * 1024;
 const COOKIES_MAX = 70;
@@ -32,7 +33,10 @@ const BODY =
   "Your browser sent too many cookies, so we asked it to delete the cookies of this domain.\n" +
   "If this page stays, close the domain's other tabs, and delete its cookies in the browser's settings.\n";
 
-/** @param fragment The start of a connection's first header block. It may end in the middle of a header. */
+/**
+ * Whether a connection's first request has too many cookies.
+ * @param fragment The start of the first header block. It may end in the middle of a header.
+ */
 export function hasTooManyCookies(fragment: Uint8Array): boolean {
   let cookies = 0;
   let bytes = 0;

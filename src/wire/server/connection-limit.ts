@@ -6,23 +6,26 @@ import { readFileSync } from "node:fs";
 import type { Logger } from "#lib/log/logger.ts";
 
 const RESERVED = 150;
-/** Peers or DNS clients get this much of the reserve, and this share of the limit. */
+/** Peers or DNS clients get `RESERVED_FOR_SIDE` files from the reserve, plus `SIDE_SHARE` of the connection limit. */
 const RESERVED_FOR_SIDE = 50;
 const SIDE_SHARE = 0.1;
 /** Used if the limit on open files is unknown. */
 const FALLBACK = 20_000;
-/** A lower connection limit is reported at the start. */
+/** If the connection limit is lower than this, a warning is logged at the start. */
 const ADVISED_MIN = 500;
 
-/** @param limits The content of Linux's `/proc/self/limits`. */
+/**
+ * Returns the most connections that this process may have open.
+ * @param limits The content of Linux's `/proc/self/limits`.
+ */
 export function connectionLimit(limits = readLimits()): number {
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
   return soft === undefined ? FALLBACK : Math.max(1, Number(soft) - RESERVED);
 }
 
 /**
- * Divides the connection limit, so that a flood of one kind of connections leaves room for the other kind. The main kind
- * is those of API clients. The side kind is those of a node's peers, or of a service's DNS clients.
+ * Splits the connection limit in two, so that a flood of one kind of connection leaves room for the other kind. `main`
+ * is for API clients. `side` is for a node's peers, or for a service's DNS clients.
  */
 export function divideConnectionLimit(limit = connectionLimit()): Record<"main" | "side", number> {
   const side = Math.floor(limit * SIDE_SHARE);

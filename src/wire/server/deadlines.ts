@@ -22,7 +22,8 @@ export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: De
   const shortest = Math.min(writeMs || Number.POSITIVE_INFINITY, readMs || Number.POSITIVE_INFINITY);
   if (!Number.isFinite(shortest)) return;
   const checkMs = Math.ceil(shortest / CHECKS_PER_DEADLINE);
-  // Counting checks, each after pending input was read, keeps a pause of this process from closing the connection.
+  // Count checks instead of measuring time, and run each check after pending input has been read. That way, a pause of
+  // this process does not close the connection.
   let written = 0;
   let writeStalledMs = 0;
   let read = 0;
@@ -40,7 +41,7 @@ export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: De
   socket.once("close", () => clearInterval(timer));
 }
 
-/** Uses Go's wording. */
+/** Creates the error for a missed deadline, in Go's wording. */
 function timeout(what: "read" | "write"): NodeJS.ErrnoException {
   return Object.assign(new Error(`${what}: i/o timeout`), { code: "ETIMEDOUT" });
 }

@@ -14,9 +14,10 @@ const RECORD_HEAD_BYTES = 5;
 const RECORD_BYTES_MAX = 16_384;
 
 /**
- * Calls `known` at most once, with the socket paused and its first bytes put back.
+ * Reads a connection's first bytes to detect its protocol. `onDetected` is called at most once, with the socket paused
+ * and those bytes put back.
  * @param timeoutMs The connection is closed if its protocol is still unknown after this time.
- * @param lost Called instead of `known` if that time passes or the client leaves.
+ * @param onFailed Called instead of `onDetected` if that time passes or the client disconnects.
  */
 export function whenProtocolIsKnown(
   socket: Socket,
@@ -49,7 +50,7 @@ export function whenProtocolIsKnown(
   socket.on("data", onData).on("end", disconnect).on("error", disconnect).on("close", cleanUp);
 }
 
-/** @returns undefined if more bytes are needed. */
+/** Returns the protocol that the first bytes indicate, or undefined if more bytes are needed. */
 function protocolOf(seen: Buffer): DetectedProtocol | undefined {
   if (seen[0] === HANDSHAKE_RECORD) return isRecordPending(seen) ? undefined : "tls";
   const length = Math.min(seen.length, PREFACE.length);
@@ -58,7 +59,10 @@ function protocolOf(seen: Buffer): DetectedProtocol | undefined {
   return length < PREFACE.length ? undefined : "http2";
 }
 
-/** Waiting for the whole ClientHello lets the handshake's signature be made during the client's turn. */
+/**
+ * Whether the first TLS record is still incomplete. We wait for the whole ClientHello, so that the expensive signature
+ * of the handshake is computed during the client's turn.
+ */
 function isRecordPending(seen: Buffer): boolean {
   if (seen.length < RECORD_HEAD_BYTES) return true;
   const length = seen.readUInt16BE(3);

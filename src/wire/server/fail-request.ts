@@ -4,7 +4,7 @@ import type { Http2ServerResponse } from "node:http2";
 import { INTERNAL_ERROR, logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
-/** Logs the exception and answers 500. If the response has begun, it is broken off. */
+/** Logs the exception and responds with status 500. If the response has already begun, it is aborted. */
 export function failRequest(
   logger: Logger,
   outgoing: ServerResponse | Http2ServerResponse,

@@ -1,10 +1,11 @@
 /**
- * Routes an HTTP/2 connection to the gRPC server or the HTTP server by its first request. Clients do not mix the two.
+ * Routes an HTTP/2 connection to either the gRPC server or the HTTP server, depending on its first request. Clients do
+ * not mix the two on one connection.
  *
- * A client may wait for the server's SETTINGS before it sends a request. It then gets an empty SETTINGS frame, which
- * the chosen server later updates (RFC 9113 §3.4, §6.5). The HTTP server must not see the acknowledgement of that
- * frame. The gRPC server ignores it and can also serve plain requests, so it gets the clients that have not
- * acknowledged yet.
+ * Some clients wait for the server's SETTINGS before they send a request. Such a client gets an empty SETTINGS frame,
+ * which the chosen server later updates (RFC 9113 §3.4, §6.5). The HTTP server must not see the acknowledgement of that
+ * frame, so it is cut out of the input. If the acknowledgement has not arrived yet, the connection goes to the gRPC
+ * server instead, which ignores it and can also serve plain requests.
  */
 
 import type { Socket } from "node:net";
@@ -23,7 +24,9 @@ import {
 } from "../grpc/http2/http2.ts";
 import { clearCookies, hasTooManyCookies } from "./clear-cookies.ts";
 
-/** A client that sends more before its first request goes to the HTTP server, which enforces its own limits. */
+/**
+ * A client that sends more than this before its first request goes to the HTTP server, which enforces its own limits.
+ */
 const SEEN_BYTES_MAX = 262_144;
 const HEADER_LIST_BYTES_MAX = 65_536;
 /** A client that sends no request this long after the preface is assumed to wait for SETTINGS. */
@@ -65,7 +68,10 @@ export class Http2Splitter {
   }
 }
 
-/** @returns a function that closes the connection while it is still unrouted. */
+/**
+ * Reads the connection's first request, and passes the connection to the right server.
+ * @returns a function that closes the connection while it is still unrouted.
+ */
 function route(socket: Socket, options: SplitOptions, decided: () => void): () => void {
   const { grpc, http, headersMs, clearsCookies = false } = options;
   const first = new FirstRequest(clearsCookies);
@@ -110,9 +116,9 @@ function route(socket: Socket, options: SplitOptions, decided: () => void): () =
   return disconnect;
 }
 
-/** `cookies` is a request with too many of them. */
+/** `cookies` is a request that has too many cookies. */
 type RequestKind = "grpc" | "http" | "cookies";
-/** `begun` means that the client may be waiting for our SETTINGS. */
+/** `more` and `begun` both need more input. With `begun`, the client may be waiting for our SETTINGS. */
 type Kind = "more" | "begun" | RequestKind;
 
 /** Parses frames up to the headers of the first request. */

@@ -29,11 +29,13 @@ import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */
 const STREAMS_MAX = 100;
-/** One connection's memory for streams, compression tables and unsent responses. Above it, new requests are refused. */
+/**
+ * One connection's memory for streams, compression tables and unsent responses. Above it, new requests are rejected.
+ */
 const SESSION_MEGABYTES_MAX = 4;
 /**
- * Requests that one client may abandon, on all its connections: at once, and per second. node:http2 builds a stream for
- * each, and its own limit starts again with every connection.
+ * The rate limit on requests that one client abandons, across all of its connections. node:http2 builds a stream for
+ * each such request, and its own limit starts afresh with every connection.
  */
 const ABANDONED = { burst: 500, perSecond: 50, clientsMax: 10_000 };
 /** How many addresses and networks over that limit are remembered, and for how many milliseconds. */
@@ -48,8 +50,9 @@ export interface Http2Options {
   /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
   readonly onFlood?: (socket: Socket) => void;
   /**
-   * Concurrent requests on all connections. Beyond this, the client that has the most loses its oldest. If that client
-   * has sent the new request, it gets REFUSED_STREAM instead, which is safe to retry (RFC 9113 §8.7).
+   * The most concurrent requests across all connections. Beyond this, the client with the most requests loses its
+   * oldest one. If the new request is from that same client, it gets REFUSED_STREAM instead, which is safe to retry
+   * (RFC 9113 §8.7).
    */
   readonly requestsMax: number;
   /** The client's share of `requestsMax` across its connections; undefined means no limit. */
@@ -109,7 +112,7 @@ export class Http2Server {
     this.#server.off("session", onSession);
   }
 
-  /** Refuses new requests, and closes each connection after its last response. */
+  /** Stops accepting requests, and closes each connection after its last response. */
   close(): void {
     this.#isClosing = true;
     for (const close of this.#closers) close();
@@ -164,7 +167,7 @@ export class Http2Server {
     evicted.close(evicted === newcomer ? constants.NGHTTP2_REFUSED_STREAM : constants.NGHTTP2_CANCEL);
   }
 
-  /** @returns false if the client has abandoned too many requests. */
+  /** Counts an abandoned request. Returns false if the client has abandoned too many. */
   #countAbandoned(ip: string): boolean {
     const now = performance.now();
     if (this.#abandoned.take(ip, now) === 0) return true;
@@ -173,7 +176,10 @@ export class Http2Server {
   }
 }
 
-/** node:http2 does not count the bytes that a stream has received, so an unfinished body counts as a full window. */
+/**
+ * Returns the memory that a stream holds for its client. node:http2 does not count the bytes that a stream has
+ * received, so an unfinished body counts as a full window.
+ */
 function debtOf(stream: ServerHttp2Stream): number {
   return stream.writableLength + (stream.endAfterHeaders || stream.readableEnded ? 0 : INITIAL_WINDOW);
 }

@@ -6,7 +6,9 @@ import { assignLane, laneOf, laneOfAddress } from "#lib/limits/scheduler.ts";
 /** Returns the address of the client behind a trusted proxy, or undefined for a direct request. */
 export type ForwardedFor = (incoming: IncomingMessage | Http2ServerRequest) => string | undefined;
 
-/** Answers 429 instead if too much of the client's work is waiting. */
+/**
+ * Runs `handle` in the client's lane, or responds with status 429 if too much of the client's work is already waiting.
+ */
 export function inLane(
   incoming: IncomingMessage | Http2ServerRequest,
   outgoing: ServerResponse | Http2ServerResponse,
@@ -32,7 +34,8 @@ export function inLane(
     if (!connection.destroyed) handle();
   });
   if (state !== "waiting" || "stream" in incoming || "upgrade" in incoming.headers) return;
-  // Node would drop the response if it saw the client half-close. Its parser undoes a pause that comes earlier.
+  // Pause the socket while the request waits, because Node would drop the response if it saw the client half-close.
+  // This has to wait for the next tick, because Node's parser undoes an earlier pause.
   process.nextTick(() => {
     if (state === "started") return;
     state = "paused";

@@ -6,10 +6,10 @@ import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
-/** The fragments of each body that are not counted. */
+/** This many fragments of each body are not counted. */
 const FREE_FRAGMENTS = 8;
 
-/** The further fragments that one connection may send before it is closed. */
+/** The rate limit on the remaining fragments. A connection that exceeds it is closed. */
 export interface FragmentLimit {
   readonly burst: number;
   readonly perSecond: number;

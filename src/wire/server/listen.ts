@@ -22,7 +22,7 @@ export interface ListenOptions {
 const BACKLOG = 4096;
 
 /**
- * Replaces a stale socket file. The file is removed when the server closes.
+ * Starts listening. A stale socket file is replaced, and the file is removed again when the server closes.
  * @throws EnvironmentError listen_failed
  */
 export async function listen(server: Server, options: ListenOptions): Promise<void> {
@@ -42,7 +42,7 @@ export function boundTo(server: Server): string {
   return typeof bound === "string" ? bound : joinHostPort(bound.address, bound.port);
 }
 
-/** Prefers a name's IPv4 address, like Go's `net.Listen`. */
+/** Resolves a host name to the address to bind. It prefers IPv4, like Go's `net.Listen`. */
 async function bindable({ host, port }: HostPort): Promise<HostPort> {
   if (isIP(host) !== 0) return { host, port };
   const { address } = await lookup(host, { order: "ipv4first" });

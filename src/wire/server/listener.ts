@@ -30,10 +30,11 @@ export interface ListenerLimits {
   /** The size of the request line and headers together. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
-  /** Beyond this number, each new connection closes one of the client that has the most. */
+  /** Beyond this number, each new connection makes the client with the most connections lose one. */
   readonly connectionsMax: number;
   /**
-   * The time to receive the headers, from the connection or a later request's first byte. Also limits TLS handshakes.
+   * The time to receive a request's headers, counted from the start of the connection, or from the first byte of a
+   * later request. It also limits TLS handshakes.
    */
   readonly headersMs: number;
   /** The time from a request's first byte to the end of its body. */
@@ -57,13 +58,18 @@ export interface ListenerOptions extends ListenOptions {
   readonly tls: ServerTls | undefined;
   /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
-  /** Listeners that share this also share `connectionsMax`, because descriptors belong to the whole process. */
+  /**
+   * Listeners that are given the same object share `connectionsMax`, because file descriptors are limited for the whole
+   * process.
+   */
   readonly connections?: OpenConnections;
   readonly forwardedFor?: ForwardedFor;
-  /** Keeps the time of these connections apart from that of clients in the same network. */
+  /** Makes the scheduler account for these connections separately from API clients in the same network. */
   readonly isForPeers?: boolean;
   readonly limits: ListenerLimits;
-  /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
+  /**
+   * Charged with the bytes that are waiting on these connections. Connections between members have their own limits.
+   */
   readonly budget?: SlowClientBudget | undefined;
   /** The HTTP/1.1 handler. Without it, HTTP/1.1 connections are closed. */
   readonly onRequest: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
@@ -82,7 +88,7 @@ export interface ListenerOptions extends ListenOptions {
   readonly endsEmptyBodies?: boolean;
   /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
-  /** The response to a request that never reaches the handler. The default is Go's. */
+  /** Builds the response to a request that never reaches the handler. The default is Go's response. */
   readonly refusal?: (reason: RefusalReason) => HttpRefusal;
   /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
@@ -114,7 +120,7 @@ export class Listener {
   /** The bound address with each scheme that is served, such as `http://127.0.0.1:2379`. */
   urls: readonly string[] = [];
 
-  /** @throws EnvironmentError if the address cannot be bound. */
+  /** Creates a listener and binds its address. @throws EnvironmentError if the address cannot be bound. */
   static async open(options: ListenerOptions): Promise<Listener> {
     const listener = new Listener(options);
     const server = listener.#server;
@@ -187,7 +193,8 @@ export class Listener {
 
   #accept(socket: Socket): void {
     connectionAccepted();
-    // A socket has no owner while it waits for its turn. A `close` event follows every error.
+    // Nothing else handles the socket's errors while it waits for its turn. They can be ignored, because a `close`
+    // event follows every error.
     socket.on("error", ignore);
     // A connection that was reset in the kernel's queue has no address, so it could not be charged to its client.
     const isReset = socket.remoteAddress === undefined && !("path" in this.#options.address);
@@ -224,11 +231,14 @@ export class Listener {
     return http1 === undefined ? this.#undetected.has(raw) : !hasUnanswered(http1);
   };
 
-  /** @param socket A new connection, or the decrypted side of a TLS connection. */
+  /**
+   * Detects the protocol of a new connection, or of the decrypted side of a TLS connection, and passes the socket on.
+   */
   #detect(socket: Socket): void {
     const raw = rawOf(socket);
     this.#undetected.add(raw);
-    // The next owner's first step can be expensive: a handshake, or parsing everything that has arrived.
+    // Pass the socket on in its lane, because the next step can be expensive: a TLS handshake, or parsing everything
+    // that has arrived.
     whenProtocolIsKnown(
       socket,
       this.#options.limits.headersMs,
@@ -353,7 +363,10 @@ function takeConnectionHandler(server: Server): (socket: Socket) => void {
   return listener.bind(server) as (socket: Socket) => void;
 }
 
-/** Node drops the headers beyond the limit, but its parser still obeys them. */
+/**
+ * Whether the body may be chunked. Node hides the headers beyond the limit, but its parser still obeys them, so a
+ * request at the limit may have a Transfer-Encoding that we cannot see.
+ */
 function mayBeChunked({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: ListenerLimits): boolean {
   return "transfer-encoding" in headers || rawHeaders.length >= headerCountMax * 2;
 }

@@ -9,7 +9,10 @@ export class OpenConnections {
   readonly #pool = new FairPool<Socket>();
   readonly #idleChecks = new WeakMap<Socket, (socket: Socket) => boolean>();
 
-  /** @param isIdle Whether closing the connection would interrupt nothing. */
+  /**
+   * Starts tracking a connection.
+   * @param isIdle Whether the connection can be closed without interrupting anything.
+   */
   add(socket: Socket, isIdle: (socket: Socket) => boolean): void {
     this.#pool.add(socket, socket.remoteAddress ?? "");
     this.#idleChecks.set(socket, isIdle);
@@ -28,7 +31,8 @@ export class OpenConnections {
   makeRoom(newcomer: Socket, max: number): Socket | undefined {
     if (this.#pool.size <= max) return undefined;
     const evicted = this.#choose(newcomer);
-    // The `close` event comes later, and a burst of newcomers would all evict this same connection.
+    // Remove it now. The `close` event only comes later, and until then a burst of new connections would all evict this
+    // same one.
     this.#pool.delete(evicted);
     return evicted.destroy();
   }
@@ -40,7 +44,8 @@ export class OpenConnections {
       if (this.#idleChecks.get(socket)?.(socket) === true) return socket;
       if (++searched === SEARCHED_MAX) break;
     }
-    // If an address replaced its own busy connections, each of them would reconnect and replace the next.
+    // If the new connection belongs to the heaviest address, close the new one. Otherwise that address would evict its
+    // own busy connections, and each of them would reconnect and evict the next.
     const [oldest = newcomer] = heaviest;
     return heaviest.has(newcomer) ? newcomer : oldest;
   }

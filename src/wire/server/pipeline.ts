@@ -6,8 +6,8 @@ import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 /**
- * One more unanswered request closes the connection. Pausing would come too late, because one chunk of input can hold
- * thousands of requests. Few clients pipeline at all.
+ * A connection with more pending requests than this is closed. Pausing it would come too late, because one chunk of
+ * input can hold thousands of requests. Few clients pipeline at all.
  */
 const UNANSWERED_MAX = 32;
 

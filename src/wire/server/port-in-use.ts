@@ -11,7 +11,10 @@ const USUAL_HOLDERS: Readonly<Record<number, string>> = {
   2380: ETCD,
 };
 
-/** @param flag The flag that sets the port, with its dashes. */
+/**
+ * Says which program probably holds a port, and what to do about it.
+ * @param flag The flag that sets the port, with its dashes.
+ */
 export function portInUse(port: number, flag: string): Problem {
   const holder = USUAL_HOLDERS[port] ?? "another quorate, such as `npm start` or `npm run up`";
   return {

@@ -43,7 +43,7 @@ export function plainRefusal(reason: RefusalReason): HttpRefusal {
   return { status, contentType: "text/plain; charset=utf-8", body };
 }
 
-/** @param error The argument of the server's `clientError` event. */
+/** Classifies the error of the server's `clientError` event. */
 export function reasonOf(error: NodeJS.ErrnoException): RefusalReason {
   return REASONS[error.code ?? ""] ?? "malformed";
 }

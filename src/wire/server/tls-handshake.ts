@@ -31,7 +31,7 @@ export class TlsAcceptor {
   readonly #server: Server;
   /** The TLS 1.3 traffic secrets needed to encrypt an alert. They are kept only if client certificates are checked. */
   readonly #secrets = new WeakMap<TLSSocket, Buffer>();
-  /** By the TCP socket. */
+  /** The handshake timeouts, keyed by the TCP socket. */
   readonly #timeouts = new WeakMap<Socket, IoTimeout>();
   #material: SecureContextOptions;
 
@@ -55,7 +55,7 @@ export class TlsAcceptor {
     const material = this.#options.tls.material();
     if (material !== this.#material) this.#server.setSecureContext(material);
     this.#material = material;
-    // Node caches the address, so it can still be logged after the connection closes.
+    // Read the address once now. Node caches it, so it can still be logged after the connection has closed.
     remoteOf(raw);
     // A client that half-closes during the handshake can never finish it.
     raw.allowHalfOpen = false;
@@ -107,7 +107,11 @@ export class TlsAcceptor {
     else admission.then(serve, (error: unknown) => this.#reject(socket, toError(error)));
   }
 
-  /** @param secret Encrypts an alert, which works only if nothing has been sent since the handshake. */
+  /**
+   * Logs a rejected client and closes its connection.
+   * @param secret The traffic secret for encrypting an alert. That only works if nothing has been sent since the
+   * handshake.
+   */
   #reject(socket: TLSSocket, error: Error, secret?: Buffer): void {
     const certificate = socket.getPeerX509Certificate();
     const names = certificate === undefined ? undefined : alternativeNames(certificate);

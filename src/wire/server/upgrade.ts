@@ -25,6 +25,8 @@ function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
 }
 
 /**
+ * Passes upgrade requests to `serve` like ordinary requests.
+ *
  * Node internals: an upgrade comes without a response object, so we attach one with the undocumented `assignSocket` and
  * `detachSocket`. `test/wire/server/upgrade.test.ts` fails if they change.
  * @param server Created with `CHOOSES_UPGRADES`.
@@ -35,7 +37,7 @@ export function serveUpgrades(
 ): void {
   server.on("upgrade", (incoming, socket: Socket, head) => {
     socket.on("error", () => socket.destroy());
-    // Its response would overtake those of earlier pipelined requests.
+    // Do not upgrade while earlier pipelined requests are pending, because this response would overtake theirs.
     if (hasUnanswered(socket)) {
       socket.destroy();
       return;

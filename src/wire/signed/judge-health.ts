@@ -1,4 +1,4 @@
-/** The one rule that says how a cluster is, for the service, its pages and doctor. Pure. */
+/** Assesses a cluster's health. The discovery service, its pages and `quorate doctor` all use this one rule. Pure. */
 import { plural } from "#lib/plural.ts";
 import {
   type Announcement,
@@ -10,9 +10,15 @@ import {
 
 /** The service asks an unchanged cluster for a report this often. */
 export const REPORT_INTERVAL_MS = 300_000;
-/** An older check says nothing about a cluster. The margin allows for a slow clock, or for two missed reports. */
+/**
+ * A cluster whose last health check is older than this counts as silent. The margin allows for a slow clock, or for two
+ * missed reports.
+ */
 export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
-/** A certificate is a problem during the last tenth of its life, but not for longer than this. */
+/**
+ * A certificate's expiry is reported as a problem during the last tenth of its lifetime, but at most this long in
+ * advance.
+ */
 const EXPIRY_NOTICE_MS_MAX = 30 * 86_400_000;
 const YEAR_9999_MS = 253_370_764_800_000;
 
@@ -36,13 +42,14 @@ export interface HealthVerdict {
   readonly state: "healthy" | "degraded" | "silent";
   /** Milliseconds since 1970. Undefined if no member has checked the cluster. */
   readonly checkedAt: number | undefined;
-  /** The worst comes first. For a silent cluster, the others are those of its last check. */
+  /** Sorted with the worst first. For a silent cluster, the problems from its last check follow the `silent` one. */
   readonly problems: readonly HealthProblem[];
 }
 
 /**
- * The age is that of the check, so neither a resize nor a replayed report makes old news fresh.
- * @param reportedAt When the report arrived, which limits the time of a member whose clock is ahead.
+ * Assesses a cluster from its last report. The age is measured from the health check and not from the report, so that
+ * neither a resize nor a replayed report makes an old check look recent.
+ * @param reportedAt When the report arrived. It caps the time of the check, in case the member's clock is ahead.
  */
 export function judgeHealth(report: Report, reportedAt: number, now: number): HealthVerdict {
   const checkedAt = report.health && Math.min(report.health.time, reportedAt);
@@ -74,7 +81,10 @@ export function isFault({ kind }: Announcement): boolean {
   return ANNOUNCED_FAULTS.some(({ announced }) => announced === kind);
 }
 
-/** The worst comes first. @param announcements The live ones. */
+/**
+ * Returns the faults that machines have announced, with the worst first.
+ * @param announcements The announcements that are still live.
+ */
 export function listAnnouncedFaults(announcements: readonly Announcement[]) {
   return ANNOUNCED_FAULTS.flatMap(({ announced, kind, phrase }) =>
     announcements
@@ -83,7 +93,10 @@ export function listAnnouncedFaults(announcements: readonly Announcement[]) {
   );
 }
 
-/** Makes the verdict degraded if a machine announces a fault, even a silent one. @param announcements The live ones. */
+/**
+ * Adds the announced faults to a verdict. Any such fault makes the cluster degraded, even if it was silent before.
+ * @param announcements The announcements that are still live.
+ */
 export function addAnnouncedFaults(
   verdict: HealthVerdict,
   announcements: readonly Announcement[],
@@ -93,7 +106,10 @@ export function addAnnouncedFaults(
   return { ...verdict, state: "degraded", problems: [...faults, ...verdict.problems] };
 }
 
-/** A member that the majority reports as unhealthy is only cut off, so its word does not mean that the quorum is lost. */
+/**
+ * Drops the `no-quorum` announcements of members that a recent report lists as unhealthy. The majority wrote that
+ * report, so such a member is only cut off, and the cluster still has its quorum.
+ */
 export function dropCutOff(
   announcements: readonly Announcement[],
   report: Report,
@@ -106,17 +122,23 @@ export function dropCutOff(
   );
 }
 
-/** The word for a verdict. The metrics count a split cluster as degraded. */
+/**
+ * Returns the word that is shown for a verdict: its state, or `split`. The metrics count a split cluster as degraded
+ * instead.
+ */
 export function nameHealth({ state, problems }: HealthVerdict): HealthVerdict["state"] | "split" {
   return problems[0]?.kind === "split" ? "split" : state;
 }
 
-/** Milliseconds since 1970, or undefined for the year 9999, which means "never" (RFC 5280 §4.1.2.5). */
+/**
+ * Returns when a certificate expires, in milliseconds since 1970. The result is undefined without a certificate, and
+ * for the year 9999, which means "never" (RFC 5280 §4.1.2.5).
+ */
 export function findExpiry(certificate: MemberHealth["certificate"]): number | undefined {
   return certificate !== undefined && certificate.until < YEAR_9999_MS ? certificate.until : undefined;
 }
 
-/** Whether the last check is recent enough to say how each member is. */
+/** Whether the last check is recent enough to tell the state of each member. */
 export function hasRecentCheck({ problems }: HealthVerdict): boolean {
   return problems.every(({ kind }) => kind !== "silent");
 }
@@ -129,7 +151,10 @@ export function needsRenewal(
   return until - time <= Math.min(EXPIRY_NOTICE_MS_MAX, (until - from) / 10);
 }
 
-/** The IDs of the members that clients should avoid. Without a quorum, no member is better than another. */
+/**
+ * Returns the IDs of the members that clients should avoid. Without a quorum the list is empty, because then no member
+ * is better than another.
+ */
 export function unhealthyMembers(health: Health | undefined): readonly string[] {
   if (health?.hasQuorum !== true) return [];
   const isCorrupt = (id: string): boolean =>
@@ -137,7 +162,7 @@ export function unhealthyMembers(health: Health | undefined): readonly string[] 
   return health.members.flatMap(({ id, state }) => (state !== "up" || isCorrupt(id) ? [id] : [])).toSorted();
 }
 
-/** A member's part in the cluster at the last check, in a word. */
+/** Returns a member's role at the last check, or its state if it was not up. */
 export function conditionOf({ health, members }: Report, id: string): Condition {
   const state = health?.members.find((each) => each.id === id)?.state ?? "unknown";
   if (state !== "up") return state;

@@ -2,14 +2,14 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Protection, type ProtectionLevel, SIDES, type Side } from "./protection.ts";
 
-/** A voter or a founder. */
+/** What is known about the protection of a voter or a founder. */
 export interface Witness {
   readonly name: string;
   /** A side is absent if neither the member nor its agent has revealed it. */
   readonly protection?: Partial<Protection> | undefined;
-  /** Whether it was judged from the outside, where its local listeners cannot be seen. */
+  /** True if the protection was observed from the outside, where the member's local listeners cannot be seen. */
   readonly isObserved?: boolean;
-  /** The sides on which it advertises plain text, so that it cannot be hiding anything better. */
+  /** The sides on which the member advertises plain-text URLs. That proves that it demands nothing stronger there. */
   readonly plainSides?: readonly Side[];
 }
 
@@ -33,7 +33,8 @@ const IF_INTENDED = "if less protection is intended, set --allow-less-protection
 const SELF = "this machine";
 
 /**
- * The strongest witness sets the bar, so a weak member never lowers it.
+ * Checks that this machine may join with its level of protection. It is compared with the best-protected member, so
+ * that a weak member never lowers the requirement.
  * @throws RefusedError less_protection or protection_mismatch, or EnvironmentError protection_unknown.
  */
 export function checkProtection(
@@ -45,7 +46,11 @@ export function checkProtection(
   for (const side of sides) checkEvidence(own, witnesses, side);
 }
 
-/** Founders arrive in any order, so this also rejects a weaker one that came first. @throws RefusedError */
+/**
+ * Compares this machine with the other founders in both directions. Founders register in any order, so a weaker founder
+ * that came first must be rejected too.
+ * @throws RefusedError
+ */
 export function checkFounderProtection(own: Protection, founders: readonly Witness[]): void {
   const self = [{ name: SELF, protection: own }];
   for (const { name, protection = {} } of founders) {
@@ -64,7 +69,8 @@ function checkSide(own: Protection, witnesses: readonly Witness[], side: Side): 
   const weakness = own.allowsLess ? undefined : findWeakness(SELF, own, witnesses, side);
   const mismatch = findMismatch(own, witnesses, side);
   if (weakness !== undefined) {
-    // Peers with derived certificates would not talk to this machine, whatever its flags say.
+    // If the peers' certificates do not match either, do not suggest --allow-less-protection: the peers would not talk
+    // to this machine, whatever its flags say.
     const advice =
       side === "client" || mismatch === undefined ? `${weakness.advice}; ${IF_INTENDED}` : weakness.advice;
     throw new RefusedError("less_protection", weakness.problem, { advice });
@@ -78,17 +84,20 @@ interface Objection {
   readonly advice: string;
 }
 
-/** Compares one side of a machine with the strongest witness. */
+/** Returns the problem if one side of a machine has less protection than the best-protected member. */
 export function findWeakness(
   subject: string,
   own: Partial<Protection>,
   witnesses: readonly Witness[],
   side: Side,
 ): Objection | undefined {
-  // Only agents know about local listeners. Without their word, the members are taken to have no weaker ones.
+  // Only a member's agent knows about its local listeners, so local URLs are compared with what agents have reported.
+  // If no agent has, except those with --allow-less-protection, assume that the members' local listeners are as strong
+  // as the ones that were observed.
   const told = witnesses.filter(({ protection, isObserved }) => protection !== undefined && !isObserved);
   const insiders = told.some(({ protection }) => !protection?.allowsLess) ? told : witnesses;
-  // Members with plain text on loopback must not let in a machine that offers it to the network.
+  // Remote and local URLs are compared separately, so that members with plain text on loopback do not admit a machine
+  // that offers plain text to the network.
   const scopes = [
     { getLevel: getRemoteLevel, judges: witnesses, place: "" },
     { getLevel: getLowestLevel, judges: insiders, place: " on a local URL" },
@@ -105,7 +114,10 @@ export function findWeakness(
   return undefined;
 }
 
-/** Derived certificates work only with each other. */
+/**
+ * Returns the problem if this machine uses derived certificates and the members do not, or the other way round. Derived
+ * certificates only work with each other.
+ */
 function findMismatch(own: Protection, witnesses: readonly Witness[], side: Side): Objection | undefined {
   const level = own.remote?.[side] ?? own[side];
   const isDerived = level === "derived";
@@ -120,7 +132,10 @@ function findMismatch(own: Protection, witnesses: readonly Witness[], side: Side
   };
 }
 
-/** Less than mutual TLS needs the word of a majority, of which one has not been let in by the flag. */
+/**
+ * Checks that enough is known about the cluster to join it with less than mutual TLS. The protection of a majority must
+ * be known, and at least one of those members must run without --allow-less-protection.
+ */
 function checkEvidence(own: Protection, witnesses: readonly Witness[], side: Side): void {
   if (own.allowsLess || STRENGTHS[own[side]] === STRENGTHS.derived) return;
   const known = witnesses.filter(
@@ -146,7 +161,7 @@ function adviseLevel(level: ProtectionLevel, side: Side): string {
   return `use only https:// URLs in ${URL_FLAGS[side]}, and set ${certificates}`;
 }
 
-/** The strongest comes first. */
+/** Returns the members whose level is known, with the strongest first. */
 function rankWitnesses(
   witnesses: readonly Witness[],
   side: Side,

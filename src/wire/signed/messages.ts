@@ -4,22 +4,27 @@ import type { Protection } from "./protection.ts";
 /** A signed token has 48 hex digits, so nobody can create an open token of the same name. */
 export const SIGNED_TOKEN = /^[0-9a-f]{48}$/;
 
-/** Enough of a token to tell two clusters or two secrets apart, but not to find the token's page. */
+/**
+ * Shortens a token. The result is enough to tell two clusters or two secrets apart, but not to find the token's page.
+ */
 export function abbreviateToken(token: string): string {
   return token.slice(0, 12);
 }
 
-/** Two clocks that differ by more than this are not both right. */
+/** If two clocks differ by more than this, one of them is considered wrong. */
 export const CLOCK_SKEW_MAX_MS = 600_000;
 
 /** The response header that holds the value for `Recipient.challenge`. */
 export const CHALLENGE_HEADER = "x-quorate-challenge";
 
-/** Binds a message to one service, and to one life of the token there. */
+/**
+ * Binds a message to one service and to the token's current incarnation there, so that it cannot be replayed at another
+ * service, or after the token has been created again.
+ */
 export interface Recipient {
   /** The origin that the signer sent the message to. No service can influence it. */
   readonly origin: string;
-  /** The service's own value, which is the same under all its names. Empty if the service gave none. */
+  /** A value that the service chose, which is the same under all of its host names. Empty if the service gave none. */
   readonly challenge: string;
 }
 
@@ -27,16 +32,19 @@ interface Signed {
   readonly token: string;
   /** Milliseconds since 1970, by the service's clock for a report or an announcement, and otherwise by the signer's. */
   readonly time: number;
-  /** `SignedToken.post` always sets it. Without it, every service accepts the message while its time is current. */
+  /**
+   * `SignedToken.post` always sets this. A message without it is accepted by every service, as long as its time is
+   * current.
+   */
   readonly to?: Recipient | undefined;
 }
 
-/** A report repeats these settings, so that it can create the token again. */
+/** A token's settings. Every report repeats them, so that the token can be created again from a report. */
 export interface TokenSettings {
   /** The wanted number of voting members. */
   readonly size: number;
   readonly label?: string | undefined;
-  /** A DNS domain of the cluster's own. */
+  /** A custom DNS domain for the cluster. */
   readonly domain?: string | undefined;
   readonly clientPort?: number | undefined;
   readonly srvName?: string | undefined;
@@ -54,9 +62,12 @@ export interface SignedRegistration extends Signed {
   readonly purpose: "registration";
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** 32 random hex digits that the machine keeps on its disk. They tell it from an earlier machine at its address. */
+  /**
+   * 32 random hex digits that the machine keeps on its disk. They distinguish it from an earlier machine with the same
+   * address.
+   */
   readonly nonce: string;
-  /** The nonces of the earlier disks that have held this place, up to `REPLACED_MAX`. */
+  /** The nonces of the earlier disks that have held this founder's slot, up to `REPLACED_MAX`. */
   readonly replaces?: readonly string[] | undefined;
   readonly agentPort?: number | undefined;
   readonly protection?: Protection | undefined;
@@ -83,7 +94,7 @@ export interface MemberHealth {
   readonly state: (typeof MEMBER_STATES)[number];
   /** The member answers, but its agent does not. */
   readonly isAgentSilent?: boolean | undefined;
-  /** As the member's agent tells it. */
+  /** As reported by the member's agent. */
   readonly protection?: Protection | undefined;
   readonly version?: string | undefined;
   readonly dbBytes?: number | undefined;
@@ -91,7 +102,7 @@ export interface MemberHealth {
   readonly certificate?: { readonly from: number; readonly until: number } | undefined;
 }
 
-/** `member` may have been removed since it raised the alarm. */
+/** An alarm that a member has raised. That member may have been removed since. */
 export interface ReportedAlarm {
   readonly member: string;
   /** `NOSPACE` or `CORRUPT`. */
@@ -104,7 +115,7 @@ export interface Health {
   readonly time: number;
   /** The ID of the member that made the check. */
   readonly by: string;
-  /** If false, the report's members are those of the report before. */
+  /** If false, the report repeats the member list of the previous report. */
   readonly hasQuorum: boolean;
   readonly leader?: string | undefined;
   /** A member that has not started is absent. */
@@ -129,7 +140,10 @@ export interface Report extends Signed, TokenSettings {
   readonly resizedAt?: number | undefined;
   /** The IDs of the clusters that recoveries have replaced. It is only a hint, which a later recovery inherits. */
   readonly replaces?: readonly string[] | undefined;
-  /** The token whose secret this one was made to replace, from `abbreviateToken`. Every later report repeats it. */
+  /**
+   * If this token was created to replace another token's secret, the `abbreviateToken` form of that token. Every later
+   * report repeats it.
+   */
   readonly succeeds?: string | undefined;
   readonly members: readonly ReportedMember[];
   /** When the newest good backup was taken, in milliseconds since 1970. */
@@ -152,25 +166,34 @@ export const ANNOUNCEMENT_KINDS = [
   "resolved",
 ] as const;
 
-/** The service drops an announcement after this long, so a machine repeats it while it holds. */
+/** The service drops an announcement after this long, so a machine has to repeat it for as long as it applies. */
 export const ANNOUNCEMENT_TTL_MS = 300_000;
 
-/** No token has more announcements. A small cluster's token has room for fewer. */
+/** The most announcements that any token can have. A small cluster's token has room for fewer. */
 export const ANNOUNCEMENTS_MAX = 34;
 
-/** Says where a machine is that no report may list, and what its trouble is. It never makes another machine stop. */
+/**
+ * Tells others a machine's address and its problem, because the report may not list that machine. An announcement never
+ * makes another machine stop.
+ */
 export interface Announcement extends Signed {
   readonly purpose: "announcement";
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly agentPort?: number | undefined;
-  /** `other-cluster`: the token follows another cluster than this member's. `split`: this member also has a leader. */
+  /**
+   * `other-cluster` means that the token's report describes a different cluster than this member's. `split` means the
+   * same, and that this member's cluster also has a leader.
+   */
   readonly kind: (typeof ANNOUNCEMENT_KINDS)[number];
   /** Anybody with the token's URL can read it. */
   readonly reason: string;
 }
 
-/** Whether an announcement still holds. @param now The service's clock, in milliseconds since 1970. */
+/**
+ * Whether an announcement is neither resolved nor expired.
+ * @param now The service's clock, in milliseconds since 1970.
+ */
 export function isLive({ kind, time }: Announcement, now: number): boolean {
   return kind !== "resolved" && now < time + ANNOUNCEMENT_TTL_MS;
 }
@@ -206,14 +229,17 @@ export interface SignedState {
   readonly reportDue?: boolean | undefined;
 }
 
-/** Orders reports without a clock. */
+/**
+ * Whether `report` is newer than `other`. It compares generations and sequence numbers, so it does not depend on any
+ * clock.
+ */
 export function isNewer(report: Report, other: Report | undefined): boolean {
   return (
     other === undefined || (report.generation - other.generation || report.sequence - other.sequence) > 0
   );
 }
 
-/** Ignores the order of the members. */
+/** Whether two member lists are equal, regardless of their order. */
 export function sameMembers(a: readonly ReportedMember[], b: readonly ReportedMember[]): boolean {
   const others = new Set(b.map(fingerprint));
   return a.length === b.length && a.every((member) => others.has(fingerprint(member)));
@@ -223,5 +249,5 @@ function fingerprint({ id, name, peerUrls, clientUrls, isLearner, agentPort }: R
   return JSON.stringify([id, name, peerUrls, clientUrls, isLearner, agentPort]);
 }
 
-/** Begins the DNS label that is a hash of a token. */
+/** The prefix of the DNS label that is derived from a token's hash. */
 export const HASHED_LABEL_PREFIX = "dns";

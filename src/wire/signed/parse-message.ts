@@ -1,4 +1,7 @@
-/** Checks the shape of a message. Unknown fields are dropped, so that machines and service can be upgraded apart. Pure. */
+/**
+ * Checks the shape of a message. Unknown fields are dropped, so that the machines and the service can be upgraded
+ * independently. Pure.
+ */
 import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -120,7 +123,7 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
   },
 };
 
-/** @throws RefusedError value_malformed */
+/** Parses the JSON of a signed message. It does not check the signature. @throws RefusedError value_malformed */
 export function parseMessage(message: string): Message {
   const json = parseJsonObject(message) ?? malformed("text", message, "a JSON object");
   const purpose = oneOf(Object.keys(FIELDS) as Purpose[])(json["purpose"], "purpose");
@@ -189,7 +192,10 @@ function malformed(field: string, value: unknown, expected: string): never {
   );
 }
 
-/** Does not serialize lists and objects, whose depth could overflow the stack. */
+/**
+ * Describes a value for an error message. Lists and objects are not serialized, because deep nesting could overflow the
+ * stack.
+ */
 function describe(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (isJsonObject(value)) return "an object";

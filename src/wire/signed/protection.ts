@@ -10,7 +10,7 @@ export type ProtectionLevel = (typeof PROTECTION_LEVELS)[number];
 export const SIDES = ["peer", "client"] as const;
 export type Side = (typeof SIDES)[number];
 
-/** A side has the level of its weakest URL. */
+/** The protection of a member's peer side and client side. Each side has the level of its weakest URL. */
 export interface Protection extends Readonly<Record<Side, ProtectionLevel>> {
   /** The levels without loopback addresses and Unix sockets. Absent if they are the same. */
   readonly remote?: Readonly<Record<Side, ProtectionLevel>> | undefined;

@@ -1,4 +1,6 @@
-/** Says which of a founder's registrations counts. The service and the founders must agree on it. Pure. */
+/**
+ * Decides which of a founder's registrations is the current one. The service and the founders must agree on this. Pure.
+ */
 import type { SignedRegistration } from "./messages.ts";
 
 type Founder = Pick<SignedRegistration, "name" | "peerUrls">;
@@ -8,7 +10,10 @@ export function isTwin(a: Founder, b: Founder): boolean {
   return a.name === b.name && a.peerUrls.toSorted().join() === b.peerUrls.toSorted().join();
 }
 
-/** Whether the service ignores `other` as long as it has `stored`, because anybody may replay an old registration. */
+/**
+ * Whether `stored` makes `other` obsolete: both are from the same founder, and `other` is not newer. The service
+ * ignores such a registration, because anybody could replay an old one.
+ */
 export function supersedes(
   stored: SignedRegistration,
   other: Founder & Pick<SignedRegistration, "nonce" | "time">,

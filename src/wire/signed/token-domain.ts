@@ -3,11 +3,14 @@
 import crypto from "node:crypto";
 import { HASHED_LABEL_PREFIX } from "./messages.ts";
 
-/** Keeps this hash apart from the one in logs. Running clusters have their names in peer URLs, so it must never change. */
+/**
+ * Makes this hash differ from the token's hash in logs. It must never change, because running clusters have their DNS
+ * names in their peer URLs.
+ */
 const CONTEXT = "quorate DNS label 1\n";
 /** 128 bits. */
 const DIGITS = 32;
-/** It leaves room for a wildcard label. */
+/** A domain name that is short enough to leave room for a wildcard label. */
 const DOMAIN = /^(?=.{1,251}$)(?:[\w-]{1,63}\.)*[\w-]{1,63}$/;
 
 export function toHashedLabel(token: string): string {
@@ -16,8 +19,9 @@ export function toHashedLabel(token: string): string {
 
 /**
  * Returns the names that may go into the cluster's certificates.
- * @param claimed The service's word. It counts only with the token's own label, so it cannot be anybody else's name.
- * @param signed The cluster's own domain, from a message that the token's key has signed.
+ * @param claimed The domain that the service reports. It is only accepted if it starts with the token's own label, so
+ * that it cannot be somebody else's name.
+ * @param signed The cluster's custom domain, from a message that was signed with the token's key.
  */
 export function selectTokenDomains(token: string, claimed: string, signed = ""): readonly string[] {
   const hashed = claimed.startsWith(`${toHashedLabel(token)}.`) ? claimed : "";

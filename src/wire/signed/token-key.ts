@@ -9,7 +9,7 @@ import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "./verify-messa
 const PRIVATE_KEY_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 const SECRET_BYTES = 32;
 
-/** A message before `TokenKey.sign` has named its token. */
+/** A message without its `token` field, which `TokenKey.sign` adds. */
 export type Unsigned<M = Message> = M extends Message ? Omit<M, "token"> : never;
 
 /** The secret is in a private field, so neither JSON nor `util.inspect` shows it. */
@@ -21,7 +21,11 @@ export class TokenKey {
   readonly #privateKey: KeyObject;
   readonly #publicKey: string;
 
-  /** @param secret 64 hex digits; a new secret by default. @throws RefusedError bad_secret, which does not quote it. */
+  /**
+   * Derives the key pair and the token from a secret.
+   * @param secret 64 hex digits. By default, a new secret is generated.
+   * @throws RefusedError bad_secret, whose message does not quote the secret.
+   */
   constructor(secret: string = addChecksum(randomBytes(SECRET_BYTES).toString("hex")), previous?: TokenKey) {
     if (secret.length !== 2 * SECRET_BYTES || !/^[0-9a-f]*$/.test(secret)) {
       const fault =
@@ -43,7 +47,7 @@ export class TokenKey {
     this.token = tokenOfKey(this.#publicKey);
   }
 
-  /** Returns 32 bytes that reveal neither the secret nor the key for another purpose. */
+  /** Derives a 32-byte key for one purpose. It reveals neither the secret nor the key for any other purpose. */
   derive(
     purpose: "signing" | "backup name" | "backup content" | "agent port" | "peer CA" | "client CA",
   ): Buffer {

@@ -10,15 +10,16 @@ export const PUBLIC_KEY_PREFIX = "302a300506032b6570032100";
 /** Precedes the text that is signed, so that a signature means nothing in another protocol. */
 export const SIGNATURE_CONTEXT = "quorate signed message 1\n";
 
-/** @param publicKey 64 hex digits. */
+/** Returns the token that belongs to a public key, which is given as 64 hex digits. */
 export function tokenOfKey(publicKey: string): string {
   return createHash("sha256").update(`quorate signed token 1\n${publicKey}`).digest("hex").slice(0, 48);
 }
 
 /**
- * @param value An envelope from another machine.
+ * Verifies an envelope's signature, and parses its message.
+ * @param value An untrusted envelope from another machine.
  * @returns the message, and the envelope without unknown fields.
- * @throws RefusedError bad_signature, or value_malformed for a message that the key's holder has signed.
+ * @throws RefusedError bad_signature, or value_malformed if the signature is valid but the message is not.
  */
 export function verifyMessage(token: string, value: unknown): { message: Message; envelope: Envelope } {
   const { key, message: text, signature } = isJsonObject(value) ? value : {};

@@ -13,9 +13,10 @@ const KINDS: ReadonlyMap<string, Wanted> = new Map([
 const ACCEPT_LENGTH_MAX = 1000;
 
 /**
- * Clients that name none of these types, such as curl and etcd, get data. So do libraries that name HTML but accept
- * anything, such as Java's. A browser's navigation differs in also naming XHTML (Fetch Standard, "document `Accept` header
- * value"). `Sec-Fetch-Mode` cannot replace this test, because browsers omit it over plain HTTP.
+ * Returns the kind of response that a client prefers. Clients that list none of these types, such as curl and etcd, get
+ * data. So do libraries that list HTML but also accept anything, such as Java's. A browser's navigation can be told
+ * apart from those because it also lists XHTML (Fetch Standard, "document `Accept` header value"). `Sec-Fetch-Mode`
+ * cannot replace this test, because browsers omit it over plain HTTP.
  */
 export function wantedBy(accept: string | undefined): Wanted {
   if (accept === undefined || accept === "*/*" || accept.length > ACCEPT_LENGTH_MAX) return "data";

@@ -21,7 +21,7 @@ export interface Asset {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/** Read with this module, so that an upgrade cannot change them under a running process. */
+/** The files are read when this module loads, so that an upgrade cannot change them under a running process. */
 const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(FOLDER).map((file) => {
   const body = new Uint8Array(readFileSync(join(FOLDER, file)));
   const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
@@ -42,7 +42,7 @@ export function assetName(file: string): string {
   )[1].hashedName;
 }
 
-/** @returns undefined for an unknown name or an outdated hash. */
+/** Looks up an asset by its hashed name. Returns undefined for an unknown name or an outdated hash. */
 export function findAsset(hashedName: string): Asset | undefined {
   return ASSETS.find(([, asset]) => asset.hashedName === hashedName)?.[1];
 }

@@ -30,7 +30,10 @@ export interface Bars {
   readonly labels: readonly string[];
   /** The words below the left and the right edge. */
   readonly axis: readonly [string, string];
-  /** Shaded spans, where the left edge is 0 and the right edge 1. Time without data stays blank, because a shade would look like full bars. */
+  /**
+   * The spans to shade as outages, where 0 is the left edge and 1 the right edge. A time without data stays blank
+   * instead, because shading it would look like full bars.
+   */
   readonly outages: readonly (readonly [from: number, to: number])[];
 }
 
@@ -52,7 +55,10 @@ function line(heights: readonly number[]): Markup {
   return html`<polygon points="${area}"/><polyline points="${points}"/>`;
 }
 
-/** Zero is a grey stub, so that it differs from a gap. The smallest other value and the shortest shade stay visible. */
+/**
+ * Draws the bars and the outages. A zero is a grey stub, so that it differs from a gap. Other bars have a minimum
+ * height and outages a minimum width, so that they stay visible.
+ */
 function drawBars({ values, format }: Chart, { labels, outages }: Bars, heights: readonly number[]): Markup {
   const step = WIDTH / values.length;
   const shaded = outages.map(([from, to]) => {

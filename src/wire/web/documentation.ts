@@ -47,7 +47,10 @@ export class Documentation {
     this.#base = base;
   }
 
-  /** @param url The URL of a request for the documentation folder or anything in it. */
+  /**
+   * Serves a page, a picture or a search.
+   * @param url The URL of a request for the documentation folder or anything in it.
+   */
   async respond(url: string, lane: Lane): Promise<Response> {
     const { pathname: path, searchParams } = new URL(url);
     const root = rootOf(url, this.#base);
@@ -111,7 +114,10 @@ function readChapters(): Chapter[] {
   }));
 }
 
-/** Unfolds the guides, or only the current chapter if the reader is in the reference or the internals. */
+/**
+ * Renders the sidebar. It expands the guides, or only the current chapter if the reader is in the reference or the
+ * internals.
+ */
 function navigation(current: string | undefined, folder: string): Markup {
   const link = ([text, name]: Link): Markup =>
     html`<a href="${folder + name}"${name === current ? html` aria-current="page"` : ""}>${text}</a>`;

@@ -1,4 +1,7 @@
-/** The files that the documentation needs. They are read with this module, so that an upgrade cannot replace them. */
+/**
+ * The files that the documentation needs. They are read when this module loads, so that an upgrade cannot change them
+ * under a running process.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -34,10 +37,13 @@ export function pageNameOf(file: string): string {
 
 let marked: Promise<typeof Marked> | undefined;
 
-/** Evaluates the library from memory on first use, so that start-up does not pay for it. It has no imports. */
+/**
+ * Loads the Markdown library from memory on first use, so that it does not slow down start-up. This works because the
+ * library has no imports.
+ */
 export function loadMarked(): Promise<typeof Marked> {
   if (marked !== undefined) return marked;
-  // With source maps on, Node 22 throws on a relative link to one in a data URL.
+  // Cut off the link to the source map. With source maps enabled, Node 22 throws on such a relative link in a data URL.
   const [code = ""] = MARKED_SOURCE.toString().split("\n//# sourceMappingURL=");
   marked = import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
   return marked;

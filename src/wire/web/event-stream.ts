@@ -28,7 +28,10 @@ export interface EventStreamOptions {
 const RETRY_MS = 2000;
 const RETRY_LINE = `retry: ${RETRY_MS}\n`;
 const KEEP_ALIVE = Buffer.from(": still here\n\n");
-/** The most views of one topic, because a client chooses its host name. Beyond it, the oldest view's pages reconnect. */
+/**
+ * The most views of one topic. The limit is needed because a client can create new views by varying its host name.
+ * Beyond it, the oldest view's pages reconnect.
+ */
 const TOPIC_VIEWS_MAX = 4;
 /** The most memory for all views. Beyond it, the pages of the largest view reconnect. */
 const VIEW_BYTES_MAX = 16 * 1024 * 1024;
@@ -57,9 +60,9 @@ export class EventStreams {
 
   /**
    * Opens a stream that sends the view immediately and after every change.
-   * @param topic The key that is passed to `changed`.
+   * @param topic The key that is passed to `notifyChange`.
    * @param variant Distinguishes pages that render the same topic differently.
-   * @param opened Receives a function that ends the stream, and returns a cleanup function.
+   * @param onOpen Receives a function that ends the stream, and returns a cleanup function.
    * @param from The client's address.
    */
   open(
@@ -228,7 +231,7 @@ class Stream {
     this.#leave();
   }
 
-  /** @returns false, without writing, if the previous chunk has not been read yet. */
+  /** Writes a chunk. If the previous chunk has not been read yet, it writes nothing and returns false. */
   #write(chunk: Uint8Array): boolean {
     if (this.#controller === undefined || (this.#controller.desiredSize ?? 0) <= 0) return false;
     this.#controller.enqueue(chunk);

@@ -2,7 +2,10 @@
 import { html } from "hono/html";
 import type { Markup } from "./page.ts";
 
-/** With a stricter policy, browsers would withhold the Origin that shows where a form came from. */
+/**
+ * Browsers would omit the Origin header under a stricter referrer policy, and we need it to check where a form came
+ * from.
+ */
 export const FORM_HEADERS = { "Referrer-Policy": "same-origin" };
 
 /** The response to an accepted form. @param cookie A Set-Cookie value. */

@@ -9,7 +9,10 @@ import { loadMarked } from "./documents.ts";
 export const CALLOUT_MARKER = /\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]\s*/;
 
 export interface Part {
-  /** The anchor. A heading has GitHub's. A row's starts with a colon, so that it never takes a heading's. */
+  /**
+   * The anchor. A heading's anchor is the same as on GitHub. A row's anchor starts with a colon, so that it never
+   * collides with a heading's.
+   */
   readonly id: string;
   /** The level of a heading. A row has none. */
   readonly depth: number | undefined;
@@ -23,11 +26,11 @@ export interface Part {
 
 export interface Outline {
   readonly tokens: Token[];
-  /** By heading token, or by the row's first cell. */
+  /** Keyed by the heading's token, or by the row's first cell. */
   readonly parts: ReadonlyMap<object, Part>;
 }
 
-/** Lets other work run between the blocks of a long document. */
+/** Parses a document. Other work can run between the blocks of a long document. */
 export async function outlineOf(source: string): Promise<Outline> {
   const { Lexer, Marked } = await loadMarked();
   // Bare URLs are examples, such as a default listen address, so they do not become links.
@@ -61,7 +64,7 @@ function* parse(lexer: MarkedLexer, source: string): Steps<Outline> {
       for (const row of token.rows) {
         const [first] = row;
         const [title = "", ...rest] = row.map(plainText);
-        // A flag, a metric or a message is code, and a term is bold.
+        // A row defines a name if it starts with code (a flag, a metric or a message) or with a term in bold.
         if (first !== undefined && /^(?:`|\*\*)/.test(first.text)) {
           const id = `:${anchorOf(title.replace(/(?<=^-\S+) .*/, ""))}`;
           add(first, { id, depth: undefined, title, section: section.title, passages: [rest.join(" · ")] });

@@ -2,7 +2,10 @@
 
 /** Enough for the largest token's declared members and its settings. */
 export const FIELDS_MAX = 1100;
-/** Node catches an exception for each field with an invalid escape, so 64 KB of such fields would take 200 ms. */
+/**
+ * The lower limit for a form with invalid escapes. Node catches an exception for each such field, so 64 KB of them
+ * would take 200 ms.
+ */
 export const FIELDS_WITH_BAD_ESCAPE_MAX = 32;
 
 /** Returns undefined for too many fields. */

@@ -11,7 +11,10 @@ export interface RenderedMarkdown {
   readonly parts: readonly Part[];
 }
 
-/** @param urlOf Maps a link or picture to its URL. If it returns undefined, only the text is shown. */
+/**
+ * Renders a document.
+ * @param resolveUrl Maps the target of a link or picture to its URL. If it returns undefined, only the text is shown.
+ */
 export async function renderMarkdown(
   source: string,
   urlOf: (target: string) => string | undefined,
@@ -46,12 +49,12 @@ export async function renderMarkdown(
       code: (token) => textOf(renderCode(token)),
       table({ header, rows }) {
         const text = ({ tokens: inline }: Tokens.TableCell): string => this.parser.parseInline(inline);
-        // A phone shows no header, so the style sheet repeats it in the cells.
+        // On a phone the table has no header row, so the style sheet repeats the column names in the cells.
         const columns = header.map((cell) =>
           header.length <= 2 || cell.text === "" ? "" : ` data-column="${escapeHtml(plainText(cell))}"`,
         );
         const head = header.map((cell) => (cell.text === "" ? "<td></td>" : `<th>${text(cell)}</th>`));
-        // HTML allows leaving out the end tags of cells and rows, which a page of flags needs to stay small.
+        // Leave out the end tags of cells and rows, as HTML allows. That keeps a long page of flags small.
         const body = rows.map((row) => {
           const id = parts.get(row[0] ?? {})?.id;
           const cells = row.map((cell, at) => `<td${columns[at]}>${text(cell)}`);
@@ -84,7 +87,10 @@ function escapeHtml(text: string): string {
   return textOf(html`${text}`);
 }
 
-/** A template returns a promise only if one of its values is a promise. */
+/**
+ * Converts markup to a string. The cast is safe because a template only returns a promise if one of its values is a
+ * promise.
+ */
 function textOf(markup: Markup): string {
   return (markup as Awaited<Markup>).toString();
 }

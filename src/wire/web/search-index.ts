@@ -88,13 +88,17 @@ export class SearchIndex {
   }
 }
 
-/** Prefers a title that the query covers, such as an error message, and a guide to the reference and the internals. */
+/**
+ * Returns the factor for a hit's score. It favours a title whose terms are in the query, such as an error message, and
+ * ranks guides above the reference and the internals.
+ */
 function weightOf({ page, title, depth, terms }: Hit, query: string): number {
   // Capitals after a flag are the placeholder for its value.
   const wanted = termsOf(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
   const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
   const kind = page.startsWith("internals/") ? 0.4 : page.startsWith("reference/") ? 0.7 : 1;
-  // A row is short, which the library rewards. "backup" asks for the guide, and only "--backup" for a flag.
+  // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
+  // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));
   const size = depth === 1 ? 1.6 : depth !== undefined || isNamed ? 1 : 0.3;
   return (1 + covered ** 2) * kind * size;

@@ -22,7 +22,10 @@ export class SearchPage {
   #index: Promise<SearchIndex> | undefined;
   #expiry: NodeJS.Timeout | undefined;
 
-  /** @param folder The relative path to the documentation folder. */
+  /**
+   * Runs a search and renders its results.
+   * @param folder The relative path to the documentation folder.
+   */
   async content(typed: string, folder: string, lane: Lane): Promise<PageContent> {
     const query = typed.slice(0, QUERY_LENGTH_MAX).toWellFormed();
     const page = (title: string, body: Markup): PageContent => ({
@@ -42,7 +45,7 @@ export class SearchPage {
     const index = await (this.#index ??= SearchIndex.of(DOCUMENTS));
     this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
     this.#expiry.refresh();
-    // All searches that have waited for the index resume together.
+    // Wait for the client's turn, because all searches that were waiting for the index resume at the same moment.
     await lane.nextTurn();
     return index.find(query);
   }
@@ -61,7 +64,7 @@ function renderHit(
   return html`<li><a href="${url}">${highlight(title, terms)}</a> <span class="hint">${place}</span><p>${highlight(excerptOf(passages, terms), terms)}</p></li>`;
 }
 
-/** Cuts the passage with the most different terms, at spaces around its first match. */
+/** Picks the passage with the most distinct matching terms, and cuts it at spaces around its first match. */
 function excerptOf(passages: readonly string[], terms: ReadonlySet<string>): string {
   const counts = passages.map((passage) => new Set(matchedTerms(passage, terms)).size);
   const text = (passages[counts.indexOf(Math.max(...counts))] ?? "").replaceAll(/\s+/g, " ");
@@ -72,7 +75,7 @@ function excerptOf(passages: readonly string[], terms: ReadonlySet<string>): str
 }
 
 function highlight(text: string, terms: ReadonlySet<string>): (string | Markup)[] {
-  // The group keeps the words, at the odd positions.
+  // Because of the capturing group, `split` keeps the words, at the odd positions.
   return text
     .split(new RegExp(`(${WORD.source})`, "u"))
     .map((piece, at) =>

@@ -3,7 +3,10 @@
 /** Enough digits for the length of any number in a name. */
 const LENGTH_DIGITS = 5;
 
-/** Ignores case, and puts unnamed members last. `Intl.Collator` would load the locale data, which blocks the event loop. */
+/**
+ * Sorts by name, ignoring case, and puts unnamed members last. It avoids `Intl.Collator`, because loading the locale
+ * data would block the event loop.
+ */
 export function sortByName<T extends { readonly name: string }>(members: readonly T[]): T[] {
   return members
     .map((member) => ({ member, key: toSortKey(member.name) }))

@@ -11,7 +11,7 @@ interface ClientSettings {
   maxFrameSize?: number;
 }
 
-/** @throws ConnectionError */
+/** Parses the payload of a SETTINGS frame. @throws ConnectionError */
 export function readSettings(payload: Uint8Array): ClientSettings {
   if (payload.length % SETTING_BYTES !== 0) {
     throw new ConnectionError(ErrorCode.frameSizeError, `SETTINGS of ${payload.length} bytes`);

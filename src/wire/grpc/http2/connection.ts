@@ -45,7 +45,7 @@ export interface ConnectionHost {
   /** Creates the stream for a request. @param head undefined if the headers were too large. */
   accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
   closed(connection: Http2Connection): void;
-  /** @param error A ConnectionError if the client violated the protocol. */
+  /** Called when a connection fails. `error` is a ConnectionError if the client violated the protocol. */
   failed(connection: Http2Connection, error: Error): void;
   /** Called with an unexpected exception, which ends its connection only. */
   onBug(error: unknown): void;
@@ -221,7 +221,10 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (at < chunk.length) this.#readLater(chunk.subarray(at));
   }
 
-  /** The input waits in the socket, so TCP slows down a client that sends faster than its turns allow. */
+  /**
+   * Puts unread input back into the socket and pauses it until the lane's next turn. TCP then slows down a client that
+   * sends faster than its turns allow.
+   */
   #readLater(rest: Uint8Array): void {
     this.#isWaitingForTurn = true;
     this.socket.pause().unshift(rest);
@@ -249,14 +252,18 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#meter?.update();
     this.#receiveMeter?.update();
     if (socket.writableLength === 0) guard.drained();
-    // TLS reports completed writes late, and only a socket that was full emits `drain`, which ends the pause.
+    // Pause only if the socket is really full. TLS reports completed writes late, and a socket that was never full does
+    // not emit the `drain` event that would end the pause.
     else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {
       this.#isPaused = true;
       socket.pause();
     }
   }
 
-  /** A client that reads as fast as we write would otherwise get all its responses in one turn. */
+  /**
+   * Whether the lane has time left to send more. If not, a flush is scheduled for its next turn. Without this check, a
+   * client that reads as fast as we write would get all of its responses in one turn.
+   */
   #maySendMore(): boolean {
     if (this.lane.takeTurn()) return true;
     if (!this.#hasSendTurn)
@@ -283,7 +290,10 @@ export class Http2Connection implements FrameContext, StreamHost {
     process.nextTick(() => this.#end());
   }
 
-  /** Sends no GOAWAY, because the exception may have left half a frame in the output. */
+  /**
+   * Closes the connection after a bug. It sends no GOAWAY, because the exception may have left half a frame in the
+   * output.
+   */
   #abort(error: unknown): void {
     this.#host.onBug(error);
     this.destroy();

@@ -13,7 +13,7 @@ const IDLE_FRAMES = { burst: 10_000, perSecond: 1000 } as const;
 /** The connection stops reading while more than this many bytes of acknowledgements and resets are unsent. */
 const CONTROL_BYTES_MAX = 65_536;
 
-/** `reset` and `idleFrame` throw ConnectionError when their limit is exceeded. */
+/** `countReset` and `countIdleFrame` throw ConnectionError when their limit is exceeded. */
 export class FloodGuard {
   readonly #resets: TokenBucket;
   readonly #idleFrames: TokenBucket;
@@ -29,7 +29,10 @@ export class FloodGuard {
     if (!this.#resets.take(now, cost)) throw enhanceYourCalm("too many streams were reset");
   }
 
-  /** @param cost The cost relative to the cheapest frame. */
+  /**
+   * Counts a frame that does not advance any request.
+   * @param cost The cost relative to the cheapest frame.
+   */
   idleFrame(now: number, cost = 1): void {
     if (!this.#idleFrames.take(now, cost)) throw enhanceYourCalm("too many frames without a request");
   }

@@ -165,7 +165,7 @@ export class FrameHandler implements FrameSink {
     }
   }
 
-  /** @param block undefined if more CONTINUATION frames follow. */
+  /** Handles a complete header block. `block` is undefined if more CONTINUATION frames follow. */
   #headers(block: Uint8Array | undefined): void {
     if (block === undefined) return;
     const { streamId, endsStream } = this.#block;

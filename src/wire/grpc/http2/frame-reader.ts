@@ -12,13 +12,19 @@ import {
   PREFACE,
 } from "./http2.ts";
 
-/** An exception from a sink ends the reading. Bytes are views of the input or of a buffer that is never reused. */
+/**
+ * Receives the frames. If a method throws, reading ends. The bytes are views of the input, or of a buffer that is never
+ * reused.
+ */
 export interface FrameSink {
   /** Limits the pieces of the current DATA frame. */
   readonly pieceBytesMax?: number | undefined;
-  /** @param length The payload length including padding, as flow control counts it. */
+  /**
+   * Called at the start of a DATA frame.
+   * @param length The payload length including padding, as flow control counts it.
+   */
   dataBegins(streamId: number, length: number): void;
-  /** The range from `from` to `to` is never empty. */
+  /** Called with each piece of a DATA frame's payload. The range from `from` to `to` is never empty. */
   dataPiece(bytes: Uint8Array, from: number, to: number): void;
   dataEnds(isLast: boolean): void;
   /** Called for every frame other than DATA. */
@@ -50,7 +56,8 @@ export class FrameReader {
   }
 
   /**
-   * @param mayContinue Asked after each frame or piece of DATA.
+   * Reads a chunk from the socket, and passes its frames to the sink.
+   * @param mayContinue Called after each frame or piece of DATA. Reading stops if it returns false.
    * @returns the number of bytes consumed, which is all of them unless `mayContinue` returned false.
    * @throws ConnectionError for invalid framing, or the sink's exception. The reader is unusable afterwards.
    */

@@ -8,7 +8,7 @@ import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
 import { type RequestHead, readHead } from "../request-head.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 
-/** A power of two. */
+/** The size of the cache. It must be a power of two. */
 const SLOTS = 64;
 /** Longer blocks rarely repeat and are not cached. */
 const BLOCK_BYTES_MAX = 128;
@@ -27,7 +27,10 @@ export class HeadCache {
     this.#decoder = new HpackDecoder(listBytesMax);
   }
 
-  /** Must be called for every block of a connection, in order. @throws ConnectionError for invalid HPACK. */
+  /**
+   * Decodes a block. It must be called for every block of a connection, in order.
+   * @throws ConnectionError for invalid HPACK.
+   */
   read(block: Uint8Array): RequestHead | "malformed" | "tooLarge" {
     const isShort = block.length <= BLOCK_BYTES_MAX;
     const slot = isShort ? slotOf(block) : 0;

@@ -63,7 +63,7 @@ export class HeaderTable {
     return this.#values[this.#values.length - (index - STATIC_ENTRIES)] ?? "";
   }
 
-  /** @returns 0 if no entry matches. */
+  /** Returns the index of the entry with this name and value, or 0 if there is none. */
   indexOf(name: string, value: string): number {
     for (let at = this.#names.length - 1; at >= 0; at--) {
       if (this.#values[at] === value && this.#names[at] === name) {
@@ -73,12 +73,12 @@ export class HeaderTable {
     return staticPairs.get(pairKey(name, value)) ?? 0;
   }
 
-  /** Searches only the static table. @returns 0 if no entry has this name. */
+  /** Returns the index of a static entry with this name, or 0 if there is none. The dynamic table is not searched. */
   indexOfName(name: string): number {
     return staticNames.get(name) ?? 0;
   }
 
-  /** Evicts old entries to make room. An entry larger than the table empties it and is not stored. */
+  /** Adds an entry, and evicts old ones to make room. An entry larger than the table empties it and is not stored. */
   add(name: string, value: string): void {
     const bytes = headerSize(name, value);
     this.#evict(this.#bytesMax - bytes);

@@ -24,8 +24,8 @@ export class HpackDecoder {
   }
 
   /**
-   * Must be called for every block, in order, because each can change the table.
-   * @param onHeader Sees each header, even in a block that turns out to be too large or invalid.
+   * Decodes a header block. It must be called for every block, in order, because each can change the table.
+   * @param onHeader Called for each header, even in a block that turns out to be too large or invalid.
    * @returns alternating names and values, or undefined if they exceed `listBytesMax`.
    * @throws ConnectionError, after which later blocks cannot be decoded.
    */
@@ -79,7 +79,7 @@ export class HpackDecoder {
     return name;
   }
 
-  /** @param mask The bits of the first byte that hold the integer's prefix. */
+  /** Reads an integer. `mask` selects the bits of the first byte that hold its prefix. */
   #number(mask: number): number {
     const first = (this.#bytes[this.#at++] ?? 0) & mask;
     if (first < mask) return first;

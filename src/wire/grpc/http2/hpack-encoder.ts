@@ -35,7 +35,7 @@ export class HpackEncoder {
   }
 
   /**
-   * Blocks must be sent in the order in which they are encoded.
+   * Encodes a header block. Blocks must be sent in the order in which they are encoded.
    * @param headers Alternating lower-case names and values, with characters up to U+00FF.
    * @returns a view that the next call overwrites.
    */

@@ -45,7 +45,7 @@ const SYMBOL_SHIFT = 8;
 const mayEnd = new Uint8Array(EOS);
 let hasSteps = false;
 
-/** Runs at the first use, because it would take 6 ms of every start. */
+/** Builds the decoder's tables. This runs on first use, because it would otherwise add 6 ms to every start. */
 function buildSteps(): void {
   hasSteps = true;
   // `tree[node][bit]` is the next node (>= 0), or the complement of the symbol that ends there.
@@ -92,7 +92,7 @@ function stepFrom(tree: readonly [number, number][], state: number, nibble: numb
 const GROWTH = 8 / SHORTEST_BITS;
 const scratch = new Uint8Array(4096);
 
-/** @returns one character per decoded byte, or undefined if the input is invalid. */
+/** Decodes `bytes[from, to)` into one character per byte. Returns undefined if the input is invalid. */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number): string | undefined {
   if (!hasSteps) buildSteps();
   const most = Math.ceil((to - from) * GROWTH);

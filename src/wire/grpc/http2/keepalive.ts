@@ -56,8 +56,9 @@ export class Keepalive {
   }
 
   /**
-   * @param hasSentSincePing Whether the server has sent headers or data since the client's last ping. Such a ping is
-   *   always allowed, because clients use it to estimate bandwidth.
+   * Records a ping from the client.
+   * @param hasSentSincePing Whether the server has sent headers or data since the client's last ping. If so, the ping
+   * is always allowed, because clients use such pings to estimate bandwidth.
    * @returns false if the client has pinged too often.
    */
   clientPinged(now: number, hasCalls: boolean, hasSentSincePing: boolean): boolean {

@@ -3,7 +3,10 @@
  * message gets a wider window only after its full size is reserved, so partial messages cannot deadlock. Pure.
  */
 
-/** The limit on unconsumed bytes: the long messages and 1,024 windows. A stream that exceeds it is rejected. */
+/**
+ * The limit on unconsumed bytes, which is enough for the long messages plus 1,024 stream windows. A stream that exceeds
+ * it is rejected.
+ */
 const HELD_BYTES_MAX = 72 * 1024 * 1024;
 /** The limit on bytes reserved for long messages. Further messages wait. */
 const LONG_MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
@@ -24,7 +27,10 @@ export class ReceiveBudget {
     return this.#held;
   }
 
-  /** @returns false if the limit is exceeded. The bytes count until `release` in either case. */
+  /**
+   * Counts buffered bytes, and returns false if they exceed the limit. Either way, they count until `release` is
+   * called.
+   */
   hold(bytes: number): boolean {
     this.#held += bytes;
     return this.#held <= HELD_BYTES_MAX;

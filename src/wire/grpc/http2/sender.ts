@@ -71,7 +71,10 @@ export class Sender {
     return this.#socket.writableLength + this.output.pendingBytes >= SOCKET_BYTES_MAX;
   }
 
-  /** @param headers Alternating names and values. A frozen list counts as a constant, and its encoding is cached. */
+  /**
+   * Sends a stream's headers, or queues them if the socket is congested.
+   * @param headers Alternating names and values. A frozen list counts as a constant, and its encoding is cached.
+   */
   sendHeaders(stream: OutStream, headers: readonly string[]): void {
     if (stream.out.isOver) return;
     if (this.isCongested) {
@@ -80,7 +83,11 @@ export class Sender {
     } else this.#writeHeaders(stream.id, headers, 0);
   }
 
-  /** @param flag 1 if the message is compressed. @param message Must not change until it has been sent. */
+  /**
+   * Sends or queues a gRPC message with its prefix.
+   * @param flag 1 if the message is compressed.
+   * @param message Must not change until it has been sent.
+   */
   sendMessage(stream: OutStream, flag: number, message: Message): void {
     const { out, id } = stream;
     if (out.isOver) return;
@@ -103,7 +110,7 @@ export class Sender {
     }
   }
 
-  /** @param bytes Must not change until they have been sent. */
+  /** Queues raw data. `bytes` must not change until they have been sent. */
   sendData(stream: OutStream, bytes: Uint8Array): void {
     if (!stream.out.isOver) this.#queue(stream, bytes);
   }
@@ -205,7 +212,10 @@ export class Sender {
     this.output.bytes(text);
   }
 
-  /** @param streams All open streams, because the setting changes the window of each. */
+  /**
+   * Applies SETTINGS_INITIAL_WINDOW_SIZE.
+   * @param streams All open streams, because the setting changes the window of each.
+   */
   setInitialWindow(bytes: number, streams: Iterable<OutStream>): void {
     this.#initialWindow = bytes;
     for (const stream of streams) if (stream.out.queuedBytes > 0) this.#waiting.add(stream);

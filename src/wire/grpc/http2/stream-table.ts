@@ -5,7 +5,10 @@ import type { Stream } from "./stream.ts";
 
 /** This many streams closed by the server are remembered, so that their late frames are not treated as errors. */
 const RECENT_MAX = 1024;
-/** Connections with this many streams may fill only `GREEDY_SHARE` of the server's limit. The rest is for the others. */
+/**
+ * A connection with this many streams or more may only open another while the server is below `GREEDY_SHARE` of its
+ * limit. The rest is kept for other connections.
+ */
 const FAIR_STREAMS = 16;
 const GREEDY_SHARE = 0.5;
 
@@ -47,7 +50,10 @@ export class StreamTable {
     );
   }
 
-  /** A connection always gets one stream, so that others cannot lock it out. The limit on connections bounds these. */
+  /**
+   * A connection always gets one stream, so that others cannot lock it out. These extra streams are bounded by the
+   * limit on connections.
+   */
   get #isServerFull(): boolean {
     const { size } = this.#streams;
     return size > 0 && this.#all.streams >= this.#all.streamsMax * (size < FAIR_STREAMS ? 1 : GREEDY_SHARE);
@@ -73,7 +79,7 @@ export class StreamTable {
     this.#slots?.release();
   }
 
-  /** @param calls 1 when a call is abandoned, -1 when its handler ends. */
+  /** Counts abandoned calls. `calls` is 1 when a call is abandoned, and -1 when its handler ends. */
   abandon(calls: number): void {
     this.#abandoned += calls;
   }

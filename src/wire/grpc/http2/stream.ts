@@ -57,9 +57,9 @@ export abstract class Stream implements OutStream {
   abstract begun(): void;
   /** Called with a part of the body. The bytes never change afterwards. */
   abstract received(bytes: Uint8Array, from: number, to: number): void;
-  /** Called once when the body is complete, even if it is empty. */
+  /** Called once when the request body is complete, even if it is empty. */
   abstract receivedAll(): void;
-  /** Called after a batch of `received` calls when more of the body will follow. */
+  /** Called after a batch of `handleData` calls when more of the body will follow. */
   abstract settle(): void;
   /** Called when the client no longer waits for a response. Not called once END_STREAM has been sent. */
   abstract lost(): void;
@@ -73,7 +73,7 @@ export abstract class Stream implements OutStream {
     this.connection.remove(this, !this.isRemoteEnded);
   }
 
-  /** Sends RST_STREAM and closes the stream, without calling `lost`. */
+  /** Sends RST_STREAM and closes the stream, without calling `handleAbort`. */
   reset(code: ErrorCode): void {
     if (this.isClosed) return;
     this.connection.sender.resetStream(this.id, code);
@@ -95,7 +95,10 @@ export abstract class Stream implements OutStream {
     this.connection.budget.release(bytes);
   }
 
-  /** Refills the receive window, less the buffered bytes, once half of it can be returned. */
+  /**
+   * Refills the receive window, minus the bytes that are still buffered. To save frames, it waits until at least half
+   * of the window can be returned.
+   */
   restoreWindow(): void {
     if (this.isClosed || this.isRemoteEnded) return;
     const missing = INITIAL_WINDOW - this.receiveWindow - this.heldBytes;

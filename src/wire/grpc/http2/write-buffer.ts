@@ -53,7 +53,10 @@ export class WriteBuffer {
     this.uint16(value);
   }
 
-  /** @param bytes From `SHARED_BYTES_MIN` on they are not copied, and must not change until they have been sent. */
+  /**
+   * Appends bytes. If there are `SHARED_BYTES_MIN` or more, they are not copied, and must not change until they have
+   * been sent.
+   */
   bytes(bytes: Uint8Array): void {
     const { length } = bytes;
     if (length >= SHARED_BYTES_MIN) {
