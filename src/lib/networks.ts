@@ -33,7 +33,8 @@ export class Networks {
 export function parseNetwork(text: string): { readonly address: string; readonly prefix: number } {
   const [address = "", length, ...more] = text.includes("/") ? text.split("/") : [plainAddress(text)];
   const bits = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
-  const prefix = length === undefined ? bits : /^\d{1,3}$/.test(length) ? Number(length) : -1;
+  let prefix = bits;
+  if (length !== undefined) prefix = /^\d{1,3}$/.test(length) ? Number(length) : -1;
   if (bits === -1 || prefix < 0 || prefix > bits || more.length > 0) {
     throw new UsageError("expected an address or a network such as 10.0.0.0/8");
   }

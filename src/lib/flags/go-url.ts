@@ -97,7 +97,8 @@ export function parseUrlsMap(text: string): ReadonlyMap<string, readonly string[
   const given = new Map<string, string[]>();
   for (const piece of text.split(",").filter((part) => part !== "")) {
     const at = piece.indexOf("=");
-    const [name, url] = at === -1 ? [piece, ""] : [piece.slice(0, at), piece.slice(at + 1)];
+    const name = at === -1 ? piece : piece.slice(0, at);
+    const url = at === -1 ? "" : piece.slice(at + 1);
     given.set(name, [...(given.get(name) ?? []), url]);
   }
   return new Map(

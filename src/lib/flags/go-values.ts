@@ -39,7 +39,9 @@ function parseGoInteger(given: string, type: IntegerType): number {
   const plain = digits.replaceAll("_", "").replace(/^0(?=[0-7])/, "0o");
   const value = BigInt(plain) * (match[1] === "-" ? -1n : 1n);
   if (value < min || value > max) return fail(RANGE_ERROR, RANGE_ERROR);
-  return Number(value > MAX_SAFE ? MAX_SAFE : value < -MAX_SAFE ? -MAX_SAFE : value);
+  if (value > MAX_SAFE) return Number.MAX_SAFE_INTEGER;
+  if (value < -MAX_SAFE) return Number.MIN_SAFE_INTEGER;
+  return Number(value);
 }
 
 /** A signed decimal integer that must be exact, such as a revision. */

@@ -322,7 +322,7 @@ export class Lane extends FairUser {
    * Checks whether a new request would wait too long, and counts a rejection if so.
    * @returns The seconds after which the client should retry, or 0 if the request should be served.
    */
-  refusal(): number {
+  checkBacklog(): number {
     if (this.pieces <= BACKLOG_MAX.lanePieces) return 0;
     const { pieces, pieceMs } = this.client;
     if (pieces <= BACKLOG_MAX.clientPieces || pieces * pieceMs <= BACKLOG_MAX.clientMs) return 0;

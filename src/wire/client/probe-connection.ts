@@ -98,7 +98,9 @@ async function connectTo(
     const settleWith = (answer: string): void => settle({ type: "connected", shown, answer });
     socket.once("error", (failure) => settle(failureOf(failure)));
     // The kernel completes the TCP handshake even if the program hangs.
-    socket.once("connect", () => (silence = { type: "unresponsive" }));
+    socket.once("connect", () => {
+      silence = { type: "unresponsive" };
+    });
     socket.once(readyEvent(target), () => {
       if (socket instanceof TLSSocket) {
         const certificate = socket.getPeerX509Certificate();

@@ -148,7 +148,8 @@ function txnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
 }
 
 function txnResult({ succeeded, responses }: rpc.TxnResponse, revision: number): TxnResult {
-  const [ranges, nested]: [RangeResult[], TxnResult[]] = [[], []];
+  const ranges: RangeResult[] = [];
+  const nested: TxnResult[] = [];
   for (const { responseRange, responseTxn } of responses) {
     if (responseRange !== undefined) ranges.push(rangeResult(responseRange, revision));
     if (responseTxn !== undefined) nested.push(txnResult(responseTxn, revision));

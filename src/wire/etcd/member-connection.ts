@@ -108,7 +108,8 @@ export class MemberConnection {
    */
   async call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
     for (let mayRenew = this.#user !== undefined; ; mayRenew = false) {
-      const login = (this.#token ??= this.#logIn());
+      this.#token ??= this.#logIn();
+      const login = this.#token;
       const metadata = { ...REQUIRE_LEADER, token: await byDeadline(login, deadline) };
       try {
         const timeoutMs = deadline - performance.now();
@@ -169,10 +170,10 @@ export class MemberConnection {
     } catch (error) {
       const failure = this.explain(error, true);
       if (failure.is("authNotEnabled")) return undefined;
-      setTimeout(
-        () => (this.#token = undefined),
-        failure.outcome === "rejected" ? LOGIN_BACKOFF_MS : 0,
-      ).unref();
+      const backoffMs = failure.outcome === "rejected" ? LOGIN_BACKOFF_MS : 0;
+      setTimeout(() => {
+        this.#token = undefined;
+      }, backoffMs).unref();
       throw failure;
     }
   }

@@ -34,7 +34,7 @@ const WRITE_BYTES_LOW = 32_768;
 const WRITE_BYTES_FREE = 256;
 /** A write resets its stream if more than this is still unsent. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
-/** Streamed or gzip frames are read in such pieces: one can hold thousands of messages, or expand a thousandfold. */
+/** Frames are read in small pieces if they may hold thousands of messages, or expand a thousandfold with gzip. */
 const PIECE_BYTES = 256;
 
 const OPEN: readonly string[] = Object.freeze([":status", "200", "content-type", "application/grpc"]);
@@ -82,9 +82,9 @@ export class GrpcCall
   }
 
   begun(): void {
-    const { refusal, timeoutMs, encoding } = this.grpc;
-    if (refusal !== undefined) {
-      this.#sendStatus(refusal.code, refusal.message, refusal.httpStatus);
+    const { rejection, timeoutMs, encoding } = this.grpc;
+    if (rejection !== undefined) {
+      this.#sendStatus(rejection.code, rejection.message, rejection.httpStatus);
       return;
     }
     const served = this.#host.methods.get(this.path);
@@ -105,7 +105,7 @@ export class GrpcCall
       this.#host.deadlines.add(this);
       const address = this.#host.forwardedFor?.(this);
       if (address !== undefined) this.lane = laneOfAddress(address);
-      this.#retrySeconds = this.lane.refusal();
+      this.#retrySeconds = this.lane.checkBacklog();
       const { method } = served;
       if (method.type === "bidi_stream" || encoding === "gzip") this.pieceBytesMax = PIECE_BYTES;
       if (this.#retrySeconds > 0) this.fail(TOO_MUCH_WAITING);

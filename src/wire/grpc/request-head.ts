@@ -30,7 +30,7 @@ export interface GrpcHead {
   readonly encoding: string;
   readonly acceptsGzip: boolean;
   /** If set, the call is invalid and fails at once with this status. */
-  readonly refusal: HeadRefusal | undefined;
+  readonly rejection: HeadRefusal | undefined;
 }
 
 export interface HeadRefusal {
@@ -132,7 +132,7 @@ function readGrpc(method: string, fields: readonly string[]): GrpcHead | undefin
     timeoutMs: typeof timeoutMs === "number" ? timeoutMs : undefined,
     encoding: valuesOf(fields, "grpc-encoding").at(-1) ?? "",
     acceptsGzip: accepted.some((each) => each.trim() === "gzip"),
-    refusal: refusalOf(method, fields, typeof timeoutMs === "string" ? timeoutMs : undefined),
+    rejection: refusalOf(method, fields, typeof timeoutMs === "string" ? timeoutMs : undefined),
   };
 }
 

@@ -135,7 +135,7 @@ export class GrpcServer {
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
-    const seconds = connection.lane.refusal();
+    const seconds = connection.lane.checkBacklog();
     if (seconds > 0)
       return new RefusedRequest(connection, id, [":status", "429", "retry-after", `${seconds}`]);
     if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);

@@ -118,10 +118,11 @@ function signed(
   issuer: Issuer | KeyObject,
 ): string {
   const { subject, subjectPublicKeyInfo, extensions = [] } = content;
-  const [key, identity] =
+  const key = "certificate" in issuer ? issuer.key : issuer;
+  const identity =
     "certificate" in issuer
-      ? [issuer.key, identityOf(issuer.certificate)]
-      : [issuer, { name: subject, keyId: keyIdOf(subjectPublicKeyInfo) }];
+      ? identityOf(issuer.certificate)
+      : { name: subject, keyId: keyIdOf(subjectPublicKeyInfo) };
   const signatureAlgorithm = algorithmIdentifier(key);
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,

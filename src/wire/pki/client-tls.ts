@@ -46,10 +46,12 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
       if (paths.length > 0) checkContext(settings, paths);
       // The context is created on first use, because the system's trust store is slow to load.
       let context: SecureContext | undefined;
-      return () =>
-        (context ??= nodeTls().createSecureContext(
+      return () => {
+        context ??= nodeTls().createSecureContext(
           ca !== undefined || skipVerification ? settings : { ...settings, ca: systemAuthorities() },
-        ));
+        );
+        return context;
+      };
     },
     logger,
   );

@@ -18,7 +18,7 @@ export function inLane(
   const address = forwardedFor?.(incoming);
   if (address !== undefined) assignLane(incoming, laneOfAddress(address));
   const lane = laneOf(incoming);
-  const seconds = lane.refusal();
+  const seconds = lane.checkBacklog();
   if (seconds > 0) {
     outgoing.statusCode = 429;
     outgoing.setHeader("Content-Type", "text/plain; charset=utf-8");

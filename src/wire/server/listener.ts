@@ -344,7 +344,8 @@ function protocolsOf({ onHttp2, preferHttp1 }: ListenerOptions): string[] {
 }
 
 function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
-  const [open, secure] = "path" in address ? ["unix", "unixs"] : ["http", "https"];
+  const open = "path" in address ? "unix" : "http";
+  const secure = "path" in address ? "unixs" : "https";
   return [...(plain ? [open] : []), ...(tls === undefined ? [] : [secure])];
 }
 

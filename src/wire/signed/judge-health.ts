@@ -184,7 +184,8 @@ function* problemsOf({ health, members, size }: Report): Generator<HealthProblem
   const checked = new Map(health?.members.map((each) => [each.id, each]));
   for (const { id, name } of health === undefined ? [] : members) {
     const { state } = checked.get(id) ?? {};
-    const fault = state ? FAULTS[state] : name === "" ? "has not started" : "has not been checked";
+    const uncheckedFault = name === "" ? "has not started" : "has not been checked";
+    const fault = state ? FAULTS[state] : uncheckedFault;
     if (fault !== "") yield { kind: "member", text: `${nameOf(id)} ${fault}` };
   }
   for (const { id } of members) {

@@ -99,15 +99,15 @@ export function findWeakness(
   // Remote and local URLs are compared separately, so that members with plain text on loopback do not admit a machine
   // that offers plain text to the network.
   const scopes = [
-    { getLevel: getRemoteLevel, judges: witnesses, place: "" },
-    { getLevel: getLowestLevel, judges: insiders, place: " on a local URL" },
+    { getLevel: getRemoteLevel, references: witnesses, location: "" },
+    { getLevel: getLowestLevel, references: insiders, location: " on a local URL" },
   ];
-  for (const { getLevel, judges, place } of scopes) {
+  for (const { getLevel, references, location } of scopes) {
     const level = getLevel(own, side);
-    const [best] = rankWitnesses(judges, side, getLevel);
+    const [best] = rankWitnesses(references, side, getLevel);
     if (level === undefined || best === undefined || STRENGTHS[level] >= STRENGTHS[best.level]) continue;
     return {
-      problem: `${subject} serves ${side}s with ${WORDS[level]}${place}, but ${best.name} demands ${WORDS[best.level]}`,
+      problem: `${subject} serves ${side}s with ${WORDS[level]}${location}, but ${best.name} demands ${WORDS[best.level]}`,
       advice: adviseLevel(best.level, side),
     };
   }

@@ -96,10 +96,14 @@ function weightOf({ page, title, depth, terms }: Hit, query: string): number {
   // Capitals after a flag are the placeholder for its value.
   const wanted = termsOf(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
   const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
-  const kind = page.startsWith("internals/") ? 0.4 : page.startsWith("reference/") ? 0.7 : 1;
+  let kind = 1;
+  if (page.startsWith("internals/")) kind = 0.4;
+  else if (page.startsWith("reference/")) kind = 0.7;
   // The library favours short texts, so table rows are demoted unless the query names them. "backup" should find the
   // guide, and only "--backup" the flag.
   const isNamed = covered === 1 && (!/^-|_/.test(title) || /[-_]/.test(query));
-  const size = depth === 1 ? 1.6 : depth !== undefined || isNamed ? 1 : 0.3;
+  let size = 1;
+  if (depth === 1) size = 1.6;
+  else if (depth === undefined && !isNamed) size = 0.3;
   return (1 + covered ** 2) * kind * size;
 }

@@ -42,8 +42,11 @@ export class SearchPage {
   }
 
   async #find(query: string, lane: Lane): Promise<Hit[]> {
-    const index = await (this.#index ??= SearchIndex.of(DOCUMENTS));
-    this.#expiry ??= setTimeout(() => (this.#index = undefined), INDEX_IDLE_MS).unref();
+    this.#index ??= SearchIndex.of(DOCUMENTS);
+    const index = await this.#index;
+    this.#expiry ??= setTimeout(() => {
+      this.#index = undefined;
+    }, INDEX_IDLE_MS).unref();
     this.#expiry.refresh();
     // Wait for the client's turn, because all searches that were waiting for the index resume at the same moment.
     await lane.nextTurn();

@@ -348,10 +348,10 @@ test("a thousand slow requests are never refused, and a modest connection beside
   add(20);
   await idle();
   add(1000);
-  expect(lane.refusal()).toBe(0);
+  expect(lane.checkBacklog()).toBe(0);
   add(1);
-  expect(lane.refusal()).toBeGreaterThan(2);
-  expect(new Lane(address).refusal()).toBe(0);
+  expect(lane.checkBacklog()).toBeGreaterThan(2);
+  expect(new Lane(address).checkBacklog()).toBe(0);
 });
 
 test("behind a proxy, a client with seconds of waiting work gets 429 and its neighbour is served", async () => {
@@ -378,7 +378,7 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
   for (let n = 0; n < 2000; n++) lane.later(flood);
   const clock = setInterval(() => (now += 100), 1);
   onTestFinished(() => clearInterval(clock));
-  await expect.poll(() => lane.refusal()).toBeGreaterThan(0);
+  await expect.poll(() => lane.checkBacklog()).toBeGreaterThan(0);
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const refused = await fetch(`${url}/${greedy}`);
   expect(refused.status).toBe(429);

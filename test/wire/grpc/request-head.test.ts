@@ -25,7 +25,7 @@ test("readHead parses a gRPC request's method, path, timeout and encodings", () 
       timeoutMs: 5000,
       encoding: "gzip",
       acceptsGzip: true,
-      refusal: undefined,
+      rejection: undefined,
     },
   });
   expect(valuesOf(head?.fields ?? [], "te")).toEqual(["trailers"]);
@@ -72,12 +72,12 @@ test.each([
   [["x-bin", "*"], "400", 'malformed binary metadata "*" in header "x-bin"'],
   [["host", "a", "host", "b"], "400", "num values of host: 2, must only have 1 value as per HTTP/2 spec"],
 ])("readHead rejects the gRPC headers %j with grpc-go's message", (fields, httpStatus, message) => {
-  expect(grpc(...fields)?.grpc?.refusal).toMatchObject({ httpStatus, message });
+  expect(grpc(...fields)?.grpc?.rejection).toMatchObject({ httpStatus, message });
 });
 
 test("a gRPC request with a method other than POST gets 405", () => {
   const head = readHead([":method", "GET", ...base.slice(2), "content-type", "application/grpc"]);
-  expect(head?.grpc?.refusal).toMatchObject({
+  expect(head?.grpc?.rejection).toMatchObject({
     httpStatus: "405",
     message: 'Received a HEADERS frame with :method "GET" which should be POST',
   });

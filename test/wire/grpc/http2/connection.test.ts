@@ -316,7 +316,7 @@ test("a frame with hundreds of slow stream messages is spread over many turns of
 
 test("a call that the scheduler rejects gets ResourceExhausted with a retry time", async () => {
   const pipe = new Pipe({ accept });
-  vi.spyOn(pipe.connection.lane, "refusal").mockReturnValue(3);
+  vi.spyOn(pipe.connection.lane, "checkBacklog").mockReturnValue(3);
   pipe.receive(HELLO, call(1, "Echo"));
   await pipe.settled();
   expect(pipe.seen.find(({ type }) => type === "headers")?.headers?.slice(4)).toEqual([
