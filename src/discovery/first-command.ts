@@ -12,13 +12,16 @@ const CA_FILES = ["ca.pem", "pki/ca.pem"];
 export interface FirstCommand {
   /** The service's URL, as a client on this machine uses it. */
   readonly url: string;
-  /** Words in upper case stand for secrets and files that the service does not have. */
+  /** The command. Upper-case words are placeholders for secrets and files that the service does not have. */
   readonly command: string;
   /** Whether `url` has a loopback address although other machines can connect. */
   readonly isWildcard: boolean;
 }
 
-/** @param listening The first bound address, as a URL. */
+/**
+ * Builds the command.
+ * @param listening The first bound address, as a URL.
+ */
 export function firstCommand(
   { publicUrl, tls, access, maxSize }: Pick<ServeOptions, "publicUrl" | "tls" | "access" | "maxSize">,
   listening: string,
@@ -53,7 +56,7 @@ export function firstCommand(
   };
 }
 
-/** Returns a host that the certificate is valid for, unless it is valid for the address. */
+/** Returns a host name that the certificate is valid for, or undefined if it is already valid for the address. */
 function otherName(certificate: X509Certificate, address: string): string | undefined {
   if (certificate.checkIP(address.replaceAll(/^\[|%.*|\]$/g, "")) !== undefined) return undefined;
   const names = /(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?:,|$)/.exec(certificate.subjectAltName ?? "");
@@ -62,7 +65,7 @@ function otherName(certificate: X509Certificate, address: string): string | unde
 
 function readCertificate(file: string): X509Certificate | undefined {
   try {
-    // A pipe has already been read, and would block.
+    // Read only regular files. A pipe has already been drained, and reading it again would block.
     return statSync(file).isFile() ? new X509Certificate(readFileSync(file)) : undefined;
   } catch {
     return undefined;

@@ -1,4 +1,4 @@
-/** Logs what the operator of a public service must still do at each start. */
+/** Logs, at each start, what the operator of a public service still has to set up. */
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { delegationRecords } from "#wire/discovery/about.ts";
@@ -17,10 +17,11 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
       "users cannot reach the operator, and security.txt is missing; set --contact to an email address",
     );
   if (options.listenDns.length === 0) return;
-  // Only the public suffix list could tell where a domain begins, so this compares with the host's parent.
+  // Assume that the host's parent is the registered domain. Knowing for sure would need the public suffix list.
   const domain = host.replace(/^[^.]+\.(?=.+\.)/, "");
   const zone = options.dnsZones.find((each) => isWithin(each, domain));
-  // This is advice and not a warning, because it holds for the default zone and no setting says that it was heeded.
+  // This is a note rather than a warning, because it applies to the default zone, and no setting shows whether the
+  // operator has considered it.
   const note =
     zone &&
     `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +

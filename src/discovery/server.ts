@@ -52,7 +52,7 @@ interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery"
 }
 
 /**
- * Starts everything, or nothing.
+ * Starts the service. If any part fails to start, the parts that have started are closed again.
  * @throws EnvironmentError for a folder, file, port or certificate that cannot be used.
  */
 export async function startServing(
@@ -85,7 +85,7 @@ export async function startServing(
 
     const metrics = new ServiceMetrics(discovery);
     if (store.metrics !== undefined) metrics.include(store.metrics);
-    // The registry's lock on the data directory also protects the certificate's files.
+    // Open the certificate after the registry, whose lock on the data directory also protects the certificate's files.
     const certificate = await openCertificate(options, logger);
     if (certificate !== undefined) metrics.include(certificate.metrics);
     const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);

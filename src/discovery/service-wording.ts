@@ -8,11 +8,15 @@ import type { ServeOptions } from "./config/serve-flags.ts";
 import { firstCommand } from "./first-command.ts";
 import type { RefusalEvent, TokenEvent } from "./service/event-log.ts";
 
-/** @param link Only this wording prints it, so that no field of a log line holds its code. */
+/**
+ * Returns the wording of the service's log for a terminal.
+ * @param link The sign-in link. It is passed here instead of being logged, so that its code never appears in a log
+ * field.
+ */
 export function serviceWording(options: ServeOptions, link?: SignInLink): Wording {
   let listening = "";
   return (msg, { token, ...others }) => {
-    // The log has only a token's hash, which a newcomer would mistake for the token.
+    // The log's `token` field holds only a hash. Rename it, because a newcomer would mistake it for the token.
     const fields: LogFields = { "token-hash": token, ...others };
     const { name, id: _id, protocol: _protocol, role, registered, size, ...rest } = fields;
     const count = `${textOf(registered)} of ${textOf(size)}`;

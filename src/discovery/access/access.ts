@@ -22,24 +22,30 @@ export interface AccessOptions {
   readonly requireOwnerKey?: boolean;
 }
 
-/** A client's normalised address, and the key that it has sent but that is not checked yet. */
+/** A client's normalised address, and the key that it sent. The key has not been checked yet. */
 export interface Credentials {
   readonly from: string;
   readonly key: string | undefined;
 }
 
-/** The log of requests that lack a valid key. */
+/** Receives the requests that lack a valid key, in order to log them. */
 export interface KeyEvents {
   keyRefused(caller: Caller, reason: string): void;
 }
 
 export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
 
-/** 192 random bits need no slow hash. The length also tells an owner key from a token. */
+/**
+ * Keys have 192 random bits, so they can be stored without a slow hash. Their length also distinguishes an owner key
+ * from a token.
+ */
 const mintKey = customAlphabet("0123456789abcdef", 48);
 
 const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
-/** Beyond this number, the session cookie that has been unused longest counts as a new attempt again. */
+/**
+ * The most session cookies to remember. The least recently used cookie is forgotten, and its next use counts as a new
+ * attempt.
+ */
 const SEEN_SESSIONS_MAX = 10_000;
 
 export class Access {
@@ -48,7 +54,10 @@ export class Access {
   readonly adminKeys: KeyFile | undefined;
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
-  /** Clients send other programs' credentials to an open `/new` by mistake, which must not delay the admin API. */
+  /**
+   * Counts wrong keys at an open `/new` separately. Clients send other programs' credentials there by mistake, and that
+   * must not lock them out of the admin API.
+   */
   readonly #strayKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
   readonly #seenSessions = new LRUCache<string, true>({
     maxSize: SEEN_SESSIONS_MAX,
@@ -71,19 +80,26 @@ export class Access {
     this.#events = events;
   }
 
-  /** @param advice How this kind of client sends a key. @throws RefusedError key_required. */
+  /**
+   * Identifies a client that wants to create a token.
+   * @param advice How this kind of client sends a key.
+   * @throws RefusedError key_required.
+   */
   creator(credentials: Credentials, advice: string): Caller {
     if (this.newKeys === undefined) return this.#recognizeAdmin(credentials);
     const keyName = this.newKeys.nameOf(credentials.key);
     return this.#authenticate(keyName, credentials, "creating a token needs a key", advice);
   }
 
-  /** Whether `creator` would recognise the key, and nobody could have guessed it. */
+  /** Whether `authenticateCreator` would recognise the key, and the key is too strong to guess. */
   isStrongCreator(key: string | undefined): boolean {
     return key !== undefined && (this.newKeys ?? this.adminKeys)?.strong.nameOf(key) !== undefined;
   }
 
-  /** @throws RefusedError key_required, admin_disabled, too_many_requests. */
+  /**
+   * Identifies a client of the admin API.
+   * @throws RefusedError key_required, admin_disabled, too_many_requests.
+   */
   admin(credentials: Credentials): Caller {
     if (this.adminKeys === undefined)
       refuse("admin_disabled", "the admin API is disabled", {
@@ -98,9 +114,12 @@ export class Access {
   }
 
   /**
-   * Anybody can sign a cookie with a guessed key, so a wrong signature counts like a wrong key. Repeating a cookie reveals
-   * nothing new, so a browser with a stale one is charged once, and a session in use continues while its address must wait.
-   * @param verify Must be synchronous, or concurrent guesses would all pass the limit before the first is charged.
+   * Returns whether a console session's cookie is signed with an admin key.
+   *
+   * Anybody can sign a cookie with a guessed key, so a wrong signature counts as a wrong key. Sending the same cookie
+   * again reveals nothing new, so each cookie counts only once. A browser with a stale cookie therefore does not use up
+   * the limit, and a session that is in use keeps working while its address is rate-limited.
+   * @param verify Must be synchronous, or concurrent guesses would all pass the limit before the first one is counted.
    * @throws RefusedError too_many_requests.
    */
   checkSession(from: string, cookie: string, verify: (keys: Keys) => boolean): boolean {
@@ -116,12 +135,14 @@ export class Access {
   }
 
   /**
-   * A token with an owner key stays protected even at a front end that runs without `--require-owner-key`.
+   * Identifies a client that wants to change a token. Unless it has an admin key, the result has an `authorize`
+   * function that checks the owner key. A token with an owner key stays protected even at a front end that runs without
+   * `--require-owner-key`.
    * @throws RefusedError too_many_requests.
    */
   owner({ from, key }: Credentials, { signed, ownerKeyHash }: Cluster): Caller {
     const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.#requiresOwnerKey;
-    // In all other cases, the response does not reveal whether the key is an admin key.
+    // Count a guess only if the response would reveal whether the key is an admin key.
     const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
     const keyName = isGuess ? this.#adminName({ from, key }) : this.adminKeys?.nameOf(key);
     if (keyName !== undefined) return { from, keyName };
@@ -156,7 +177,10 @@ export class Access {
       );
   }
 
-  /** Anybody may create a token here, so a wrong key is no error. Guesses still have a limit, because a full registry reveals a right one. */
+  /**
+   * Checks for an admin key at a service where anybody may create tokens, so a wrong key is not an error. Guesses are
+   * still limited, because a full registry would reveal which key is right.
+   */
   #recognizeAdmin(credentials: Credentials): Caller {
     const { from } = credentials;
     try {
@@ -168,7 +192,10 @@ export class Access {
     }
   }
 
-  /** A strong key never waits, so strangers at the operator's address cannot lock the operator out. */
+  /**
+   * Returns the name of the admin key, if the client sent one. Strong keys bypass the limit on guesses, so that other
+   * clients at the operator's address cannot lock the operator out.
+   */
   #adminName({ from, key }: Credentials, guesses = this.#wrongAdminKeys): string | undefined {
     const keys = this.adminKeys;
     if (key === undefined || keys === undefined) return undefined;
@@ -191,7 +218,8 @@ export class Access {
 }
 
 /**
- * After too many wrong keys, the right one must also wait, or the response would still tell it from a wrong one.
+ * Checks a key, and counts a wrong key against the client's limit. Over the limit, the right key is rejected too,
+ * because the response would otherwise still reveal which key is right.
  * @param check Returns undefined for a wrong key.
  */
 function limitGuess<T>(guesses: ClientBuckets, from: string, check: () => T | undefined): T | undefined {
@@ -208,8 +236,8 @@ function limitGuess<T>(guesses: ClientBuckets, from: string, check: () => T | un
 }
 
 /**
- * Reads an Authorization header. A bearer token is the key, or its whole line of the key file. With HTTP basic, the key is the
- * password, or the user if the password is empty.
+ * Returns the key in an Authorization header. A bearer token is either the key or the key's whole line of the key file.
+ * With HTTP basic authentication, the key is the password, or the user name if the password is empty.
  */
 export function keyIn(authorization: string | undefined): string | undefined {
   const [, scheme, value] = /^(bearer|basic) +(\S.*)$/i.exec(authorization ?? "") ?? [];

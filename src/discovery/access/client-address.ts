@@ -42,14 +42,14 @@ export class ClientAddresses {
     return this.#clientBehind(address, String(incoming.headers["x-forwarded-for"] ?? ""));
   }
 
-  /** Like `addressOf`, for a gRPC call. */
+  /** Like `getAddress`, for a gRPC call. */
   addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string {
     const address = normalise(withoutPort(call.remoteAddress));
     if (!this.#isTrusted(address)) return ownAddresses().has(address) ? LOOPBACK : address;
     return this.#clientBehind(address, call.metadataAll("x-forwarded-for").join(","));
   }
 
-  /** Like `addressOf`, but undefined unless the request came through a trusted proxy. */
+  /** Like `getAddress`, but returns undefined unless the request came through a trusted proxy. */
   forwardedFor(incoming: Incoming): string | undefined {
     if (this.#proxies === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
     return this.addressOf({ env: { incoming } });
@@ -101,7 +101,10 @@ export class ClientAddresses {
   }
 }
 
-/** A connection to one of the machine's own addresses has that address as its source. */
+/**
+ * Whether the client runs on this machine. A connection to one of the machine's own addresses has that same address as
+ * its source.
+ */
 function isOwn({ socket }: Incoming, address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
@@ -109,7 +112,10 @@ function isOwn({ socket }: Incoming, address: string): boolean {
 /** Listing the network interfaces costs more than serving a call, so the list is reused for this long. */
 const OWN_ADDRESSES_MS = 5000;
 
-/** A gRPC call does not expose its local address, so it is compared with those of all network interfaces. */
+/**
+ * A gRPC call does not expose its local address, so its remote address is compared with the addresses of all network
+ * interfaces.
+ */
 const ownAddresses = cachedFor(OWN_ADDRESSES_MS, () => {
   const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   return new Set(interfaces.map(({ address }) => normalise(address)));

@@ -19,22 +19,25 @@ interface NamedKey {
   readonly isStrong: boolean;
 }
 
-/** All keys of a file, or a part of them. */
+/** All keys of a file, or a subset of them. */
 export interface Keys {
-  /** Returns undefined for an unknown key. The time taken does not depend on how much of a key is right. */
+  /**
+   * Returns the key's name, or undefined for an unknown key. The time taken does not depend on how much of the key is
+   * right.
+   */
   nameOf(key: string | undefined): string | undefined;
-  /** Returns the `digestOf` of each key with this name. */
+  /** Returns the `hashKey` digest of each key with this name. */
   digestsOf(name: string): readonly Buffer[];
 }
 
 export class KeyFile implements Keys {
-  /** Only the keys that nobody can guess. */
+  /** The keys that are too strong to guess. */
   readonly strong: Keys = {
     nameOf: (key) => findName(this.#listStrong(), key),
     digestsOf: (name) => listDigests(this.#listStrong(), name),
   };
   readonly #read: () => readonly NamedKey[];
-  /** The requests of one turn of the event loop share one check for changes. */
+  /** Cached for one turn of the event loop, so that the requests of that turn share one check for a changed file. */
   #keys: readonly NamedKey[] | undefined;
 
   /** @throws EnvironmentError if the file is unreadable or invalid. */
@@ -91,7 +94,7 @@ export function digestOf(key: string): Buffer {
   return hash("sha256", key, "buffer");
 }
 
-/** A name may have several keys, so that a key can be replaced without downtime. */
+/** Parses a key file. A name may have several keys, so that a key can be replaced without downtime. */
 export function parseKeys(path: string, content: string): readonly NamedKey[] {
   const keys = new Map<string, NamedKey>();
   for (const [at, line] of content.split("\n").entries()) {

@@ -19,6 +19,7 @@ export class OpenPolls {
   }
 
   /**
+   * Registers an open poll.
    * @param end Ends the poll in a way that makes its client retry.
    * @returns a function to call when the poll has ended, or undefined if the client has reached its limit.
    */

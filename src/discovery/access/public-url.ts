@@ -9,7 +9,10 @@ import type { ClientAddresses, HttpOrigin } from "./client-address.ts";
 /** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
 
-/** A longer discovery URL is not recognised. It would be stored with each member and repeated all over the page. */
+/**
+ * Longer discovery URLs are not recognised, because the URL is stored with each member and appears many times on the
+ * token's page.
+ */
 const DISCOVERY_URL_LENGTH_MAX = 512;
 
 export class PublicUrls {

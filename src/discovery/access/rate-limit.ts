@@ -6,9 +6,9 @@ import { RetryLaterError } from "../rules/refusal.ts";
 const CLIENTS_MAX = 10_000;
 
 export class RateLimit {
-  /** The requests rejected since the start. */
+  /** The number of requests rejected since the start. */
   refused = 0;
-  /** Gets the client's address for each of them. */
+  /** Called with the client's address for each rejected request. */
   onRejected: ((from: string) => void) | undefined;
   readonly #buckets: Record<"keyed" | "other", ClientBuckets>;
   readonly #monotonicNow: () => number;
@@ -22,7 +22,8 @@ export class RateLimit {
 
   /**
    * Counts a request.
-   * @param hasStrongKey Such requests are counted apart, so that strangers in the same network cannot use up their rate.
+   * @param hasStrongKey Such requests are counted separately, so that anonymous clients in the same network cannot use
+   * up their rate.
    * @throws RetryLaterError too_many_requests.
    */
   admit(from: string, hasStrongKey = false): void {

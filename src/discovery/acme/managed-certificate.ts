@@ -33,7 +33,9 @@ interface Retry {
 }
 
 const ORDER_MS = 300_000;
-/** Timers ignore changes of the clock and suspended machines, so a long wait has steps. */
+/**
+ * Timers do not account for clock changes or a suspended machine, so a long wait is split into steps of this length.
+ */
 const WAIT_STEP_MS = 600_000;
 /** A longer Retry-After is shortened. Let's Encrypt's longest limit spans a week. */
 const RETRY_AFTER_MS_MAX = 7 * 24 * 3_600_000;
@@ -65,7 +67,7 @@ export class ManagedCertificate implements ServerTls {
     this.#options = options;
     this.#logger = logger;
     this.#files = { account, certificate, retry: path(`${options.host}.retry.json`) };
-    // A mistake here must not wait for the first order, which may be months away.
+    // Read the binding now, so that a mistake is reported at startup. The first order may be months away.
     const { binding } = options;
     this.#bindingHash = binding && hash("sha256", `${binding.kid} ${binding.readHmacKey()}`);
     prepareAccountKey(account, logger);
@@ -94,7 +96,9 @@ export class ManagedCertificate implements ServerTls {
     return this.#issued !== undefined;
   }
 
-  /** The time of the next attempt, in ms since 1970, and the error of the last one, which is empty after a success. */
+  /**
+   * The time of the next attempt, in ms since 1970, and the error of the last attempt, which is empty after a success.
+   */
   get renewal(): { readonly at: number; readonly error: string } {
     return { at: Math.max(renewalTime(this.#issued), this.#retry.notBeforeMs), error: this.#retry.error };
   }
@@ -142,7 +146,7 @@ export class ManagedCertificate implements ServerTls {
       this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), (timeMs) => {
         retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
       });
-      // The pause matters if the new certificate is already due for renewal.
+      // Pause even after a success, in case the new certificate is already due for renewal.
       this.#retry = { failures: 0, notBeforeMs: Date.now() + retryDelay(1, this.#issued), error: "" };
       this.#logger.info("obtained a certificate; new connections use it", {
         host: this.#options.host,
@@ -206,7 +210,10 @@ export class ManagedCertificate implements ServerTls {
   }
 }
 
-/** A damaged key is replaced, because a new account can order the same certificate. */
+/**
+ * Creates the account key if it is missing. A damaged key is replaced, because a new account can order the same
+ * certificate.
+ */
 function prepareAccountKey(file: string, logger: Logger): void {
   if (existsSync(file)) {
     const pem = readFileOf("key", file);
@@ -224,7 +231,11 @@ function prepareAccountKey(file: string, logger: Logger): void {
   writePrivateFile(file, newKey());
 }
 
-/** @param pem A key and its chain. @throws EnvironmentError that begins with `name`. */
+/**
+ * Parses and validates a certificate.
+ * @param pem A private key followed by its certificate chain.
+ * @throws EnvironmentError whose message begins with `name`.
+ */
 function parse(name: string, pem: Buffer, host: string): Issued {
   const chain = certificatesIn(name, pem);
   const [leaf] = chain;
@@ -238,8 +249,9 @@ function parse(name: string, pem: Buffer, host: string): Issued {
 }
 
 /**
- * A missing or damaged file allows an attempt at once, and so does a time from a clock that was far ahead. A changed
- * binding does too, because the operator has then followed the advice in the stored error.
+ * Reads the stored retry state. An attempt is allowed at once if the file is missing or damaged, or if its time was
+ * written by a clock that was far ahead. The same holds if the binding has changed, because the operator has then
+ * followed the advice in the stored error.
  */
 function readRetry(file: string, bindingHash: string | undefined): Retry {
   try {

@@ -17,7 +17,7 @@ export interface CertificateOrder {
   /** Private keys in PEM. */
   readonly accountKey: string;
   readonly key: string;
-  /** The order adds the responses that port 80 must give, by challenge token. */
+  /** The order adds the responses that port 80 must serve to this map, by challenge token. */
   readonly challenges: Map<string, string>;
   /** Called with the URL of the CA's terms before the account accepts them. */
   readonly onTerms: (url: string) => void;
@@ -28,10 +28,13 @@ export interface CertificateOrder {
 
 const BINDING_REQUIRED = "urn:ietf:params:acme:error:externalAccountRequired";
 const REQUEST_MS = 30_000;
-/** The pause between two polls doubles up to the second value. */
+/** The pause between two polls starts at `first` and doubles up to `max`. */
 const POLL_MS = { first: 250, max: 8000 };
 
-/** @returns the certificate chain in PEM, unchecked. @throws Error whose message may quote the CA. */
+/**
+ * Orders a certificate and returns its chain in PEM, without validating it.
+ * @throws Error whose message may quote the CA.
+ */
 export async function orderCertificate(request: CertificateOrder): Promise<string> {
   const { host, signal } = request;
   useOwnTransport(request);
@@ -84,7 +87,7 @@ async function openAccount({
   });
   const terms = await client.getTermsOfServiceUrl();
   if (typeof terms === "string") onTerms(terms);
-  // Some CAs accept a binding only once. After this lookup has found the account, the library sends none.
+  // Some CAs accept a binding only once. If this lookup finds the account, the library does not send the binding again.
   if (binding !== undefined) await client.createAccount({ onlyReturnExisting: true }).catch(() => undefined);
   try {
     await client.createAccount({
@@ -125,7 +128,7 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
       })
       .catch((error: unknown) => {
         if (!(error instanceof UnreachableError)) throw error;
-        // The client's own advice names flags of other commands.
+        // Replace the HTTP client's advice, which names flags of other commands.
         throw failure(
           error.problem,
           "check --acme-directory and HTTPS_PROXY; for a private CA, set SSL_CERT_FILE to its root certificate",
@@ -134,7 +137,7 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
     const after = headers["retry-after"];
     if (status >= 400 && after !== undefined)
       onRetryAfter(/^\d+$/.test(after) ? Date.now() + 1000 * Number(after) : Date.parse(after));
-    // The library's errors lack the type of the problem.
+    // Check this here, because the library's errors do not include the problem's type.
     if (status >= 400 && binding === undefined && body.includes(BINDING_REQUIRED))
       throw failure(
         "the CA requires external account binding",

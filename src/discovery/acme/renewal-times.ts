@@ -10,7 +10,7 @@ export interface Validity {
 const FIRST_RETRY_MS = 60_000;
 const RETRY_MS_MAX = 6 * 3_600_000;
 const RETRY_MS_MIN = 1000;
-/** The last third of a lifetime has room for at least ten attempts. */
+/** Caps the retry delay, so that the last third of a certificate's lifetime has room for at least ten attempts. */
 const RETRIES_PER_LIFETIME = 30;
 
 /** A certificate is renewed after two thirds of its lifetime, however short that is. */
@@ -18,7 +18,10 @@ export function renewalTime(validity: Validity | undefined): number {
   return validity === undefined ? 0 : validity.toMs - (validity.toMs - validity.fromMs) / 3;
 }
 
-/** @param failures The number of consecutive failures, including the latest one. */
+/**
+ * Returns the delay before the next attempt.
+ * @param failures The number of consecutive failures, including the latest one.
+ */
 export function retryDelay(failures: number, validity: Validity | undefined): number {
   const share = validity === undefined ? Infinity : (validity.toMs - validity.fromMs) / RETRIES_PER_LIFETIME;
   return Math.max(RETRY_MS_MIN, Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX, share));

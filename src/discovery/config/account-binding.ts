@@ -7,7 +7,10 @@ import { readFileOf } from "#wire/pki/reloading.ts";
 
 export interface AccountBinding {
   readonly kid: string;
-  /** A function keeps the secret out of anything that prints the options. @throws EnvironmentError */
+  /**
+   * This is a function so that code that prints the options cannot leak the secret.
+   * @throws EnvironmentError
+   */
   readonly readHmacKey: () => string;
 }
 

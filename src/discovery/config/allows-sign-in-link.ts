@@ -1,7 +1,10 @@
 /** Decides whether a service prints a link that signs in to its console. */
 import { isLoopbackHost, type ServeOptions } from "./serve-flags.ts";
 
-/** @param isTerminal Whether the log goes to a terminal. A file or a journal would show the link to its other readers. */
+/**
+ * The link is printed only for a local service that has no admin key.
+ * @param isTerminal Whether the log goes to a terminal. In a file or a journal, other users could read the link.
+ */
 export function allowsSignInLink(options: ServeOptions, isTerminal: boolean): boolean {
   const { access, listenHttp, logFormat, logLevel, publicUrl, trustProxy } = options;
   const printsBanner = ["auto", "pretty"].includes(logFormat) && ["debug", "info"].includes(logLevel);

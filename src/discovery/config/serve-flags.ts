@@ -40,7 +40,10 @@ export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
 }
 
-/** Existing configurations must still start, so these are parsed. `--help` does not list them. */
+/**
+ * These flags have no effect. They are still accepted so that existing configurations start, but `--help` does not list
+ * them.
+ */
 const IGNORED_FLAGS = { "registration-limit": text("ignored"), "store-write-limit": text("ignored") };
 
 export const SERVE_FLAGS = {
@@ -214,14 +217,14 @@ export const SERVE_FLAGS = {
   },
 };
 
-/** The flags of `--help`, and the ignored ones. */
+/** The flags that `--help` lists, plus the ignored flags. */
 export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Ignored: IGNORED_FLAGS };
 
 /** The validated flags. The help texts above describe each field. */
 export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptions>>>;
 
 /**
- * @returns undefined for `--help`.
+ * Parses and validates the flags of `quorate serve`. Returns undefined for `--help`.
  * @throws UsageError for an invalid flag or combination of flags.
  */
 export function readServeOptions(argv: readonly string[], environment: Environment) {
@@ -243,7 +246,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     /** The operator's email address. */
     contact,
     acme: usesAcme ? { host: publicHost, contact, directory: values.acmeDirectory, binding } : undefined,
-    /** Whether the addresses for which `isExposed` holds only redirect and answer ACME challenges. */
+    /** Whether the exposed plain HTTP addresses (see `isExposed`) serve only redirects and ACME challenges. */
     redirectsHttp: isSecure,
     privateMetrics: values.privateMetrics,
     listenHttp: values.listenHttp,
@@ -279,7 +282,10 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
     listenDns: values.listenDns,
-    /** Whether `--public` found the DNS addresses itself, so that an unusable one is no mistake of the operator. */
+    /**
+     * Whether to skip a DNS address that cannot be bound. This is true if `--public` chose the addresses, because the
+     * operator then made no mistake.
+     */
     skipsUnusableDns: defaulted.includes("listen-dns"),
     // A repeated zone would be served twice and cause duplicate NOTIFY messages.
     dnsZones: [...new Set(values.dnsZone)],
@@ -292,7 +298,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsNameServerAddresses: values.dnsNameServerAddress,
     dnsSecondaries: values.dnsSecondary,
     dnsAllowTransfer: values.dnsAllowTransfer,
-    /** The names of the retired flags that are set. */
+    /** The names of the obsolete flags that are set. */
     ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
     logLevel: values.logLevel,
     logFormat: values.logFormat,
@@ -309,7 +315,10 @@ export function isLoopbackHost(host: string): boolean {
   return host === "localhost" || (isIP(host) !== 0 && isLoopbackAddress(host));
 }
 
-/** Passes the defaults of `--public` as the variables of the flags that were not set. */
+/**
+ * Parses the flags. With `--public`, it parses them again and passes its defaults as environment variables for the
+ * flags that were not set.
+ */
 function parseWithDefaults(argv: readonly string[], environment: Environment) {
   const parsed = parseFlags(ACCEPTED_FLAGS, argv, environment);
   if (parsed.values.public === "") return { ...parsed, defaulted: [] as string[] };

@@ -49,8 +49,9 @@ export const STORE_FLAGS = {
 };
 
 /**
+ * Returns the options of an etcd store, or undefined for SQLite.
  * @param given The names of the flags that are set.
- * @returns undefined for SQLite. @throws UsageError
+ * @throws UsageError
  */
 export function readStoreOptions(
   values: FlagValues<typeof STORE_FLAGS>,
@@ -58,7 +59,7 @@ export function readStoreOptions(
 ): EtcdStoreOptions | undefined {
   const { store, storeEndpoints, storeSrv } = values;
   if (store === "sqlite") {
-    // Otherwise each front end would silently keep a registry of its own.
+    // Reject etcd's flags without `--store`, because each front end would otherwise silently keep its own registry.
     const unused = Object.keys(STORE_FLAGS).find((name) => given.has(name));
     if (unused !== undefined && !given.has("store")) throw new UsageError(`--${unused} needs --store etcd`);
     return undefined;
@@ -68,7 +69,11 @@ export function readStoreOptions(
   return etcdStoreOptions(storeSrv || storeEndpoints, values);
 }
 
-/** @param cluster Client URLs, or a domain with SRV records. @throws UsageError */
+/**
+ * Validates the flags of an etcd store.
+ * @param cluster Client URLs, or a domain with SRV records.
+ * @throws UsageError
+ */
 export function etcdStoreOptions(cluster: readonly string[] | string, access: StoreAccess): EtcdStoreOptions {
   const { storePrefix, storeCacert, storeCert: certFile, storeKey: keyFile } = access;
   const endpoints = typeof cluster === "string" ? [] : cluster.map(parseEndpoint);
@@ -104,7 +109,10 @@ function userOf(access: StoreAccess): EtcdStoreOptions["user"] {
   return { name, password, passwordFile };
 }
 
-/** This is not the flag's own parser, whose error would repeat a password in the URL. */
+/**
+ * This is not used as the flag's parser, because the flag parser's error quotes the value, which could contain a
+ * password.
+ */
 function parseEndpoint(given: string): string {
   if (given.includes("@"))
     throw new UsageError("an etcd endpoint must not contain credentials", { advice: "use --store-user" });
@@ -121,7 +129,7 @@ function parseSrvDomain(given: string): string {
   throw new UsageError(`bad SRV domain ${JSON.stringify(given)}: expected a name such as etcd.example.com`);
 }
 
-/** The final slash keeps `/quorate` apart from `/quorate-test`. */
+/** Adds a final slash, so that the prefix `/quorate` does not match the keys of `/quorate-test`. */
 export function parsePrefix(given: string): string {
   if (!/^[!-~]{1,200}$/.test(given) || given === "/")
     throw new Error("expected a prefix such as /quorate/, of at most 200 ASCII characters without spaces");

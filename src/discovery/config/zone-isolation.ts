@@ -1,6 +1,7 @@
 /**
- * Keeps browsers away from the names in `--dns-zone`. Strangers choose where those names point, and a website there could
- * set cookies for the service's host. HSTS makes a browser insist on a certificate, and CAA keeps CAs from issuing one.
+ * Keeps browsers away from the names in `--dns-zone`. Anybody can choose where those names point, and a website there
+ * could set cookies for the service's host. HSTS makes a browser insist on a certificate, and CAA keeps CAs from
+ * issuing one.
  */
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
@@ -9,7 +10,10 @@ import type { ServeOptions } from "./serve-flags.ts";
 const CAA_TTL_SECONDS = 300;
 const HSTS_SECONDS = 365 * 86_400;
 
-/** A zone that contains the service's own host gets no records, because they would block its certificate too. */
+/**
+ * Returns the CAA records of the zones. A zone that contains the service's own host gets none, because they would also
+ * block the service's certificate.
+ */
 export function listCaaRecords({ dnsCaa, dnsZones, publicHost = "" }: ServeOptions): RRset[] {
   if (dnsCaa.length === 0 || dnsCaa.includes("any")) return [];
   const issuers = [...new Set(dnsCaa)].map((issuer) => (issuer === "none" ? ";" : issuer));
@@ -18,7 +22,10 @@ export function listCaaRecords({ dnsCaa, dnsZones, publicHost = "" }: ServeOptio
     .map((name) => ({ name, type: "CAA", ttl: CAA_TTL_SECONDS, data: issuers }));
 }
 
-/** Returns the value of `Strict-Transport-Security`. It covers subdomains only where that keeps strangers out. */
+/**
+ * Returns the value of `Strict-Transport-Security`. It includes subdomains only if a zone lies below the host and CAA
+ * forbids all certificates there.
+ */
 export function chooseHsts(options: ServeOptions): string | undefined {
   const { publicHost, publicUrl = "", listenDns, dnsCaa } = options;
   if (publicHost === undefined || !publicUrl.startsWith("https:")) return undefined;

@@ -12,7 +12,7 @@
 import { fnvFinish, fnvOfText, fnvStep } from "#lib/bytes/fnv.ts";
 import type { DnsAnswer } from "./reply.ts";
 
-/** The most entries. A 60-byte question and its answer take about 300 bytes. */
+/** The maximum number of entries. A 60-byte question and its answer take about 300 bytes. */
 const SLOTS = 65_536;
 /** NXDOMAIN answers use only the first slot of a set, so a flood of random names cannot evict real answers. */
 const SLOTS_PER_SET = 8;
@@ -52,7 +52,7 @@ export function createScopes(seed: number): Scopes {
 }
 
 export interface AnswerCacheLimits {
-  /** The most answers in the cache. It must be a power of two. */
+  /** The maximum number of answers in the cache. It must be a power of two. */
   readonly slots: number;
   readonly bytesMax: number;
 }
@@ -66,7 +66,10 @@ export class AnswerCache {
   readonly #generations: Uint32Array;
   readonly #seed: number;
   #bytes = 0;
-  /** Round-robin positions for eviction: one over the whole table when it has too many bytes, one within a full set. */
+  /**
+   * Round-robin positions for eviction. The first is used when the table has too many bytes, and the second when a set
+   * is full.
+   */
   #tableCursor = 0;
   #setCursor = 0;
 
@@ -83,7 +86,10 @@ export class AnswerCache {
     return this.#bytes;
   }
 
-  /** @param message A valid query whose only question ends at `questionEnd`. */
+  /**
+   * Returns the cached answer to a query, if it is still current.
+   * @param message A valid query whose only question ends at `questionEnd`.
+   */
   find(message: Uint8Array, questionEnd: number): DnsAnswer | undefined {
     const hash = this.#hash(message, questionEnd);
     const first = this.#setOf(hash);

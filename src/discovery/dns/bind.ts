@@ -37,8 +37,8 @@ export async function bindUdp(socket: Socket, address: string, port: number): Pr
 }
 
 /**
- * Binds a UDP port exclusively, releases it and returns its number. The threads bind with SO_REUSEPORT, so they would
- * not notice another program that does the same.
+ * Checks that a UDP port is free by binding it exclusively, then releases it and returns its number. The threads bind
+ * with SO_REUSEPORT, so they would not notice another program that uses the same port with that option.
  * @throws EnvironmentError
  */
 export async function probeUdp(address: string, port: number): Promise<number> {

@@ -51,8 +51,9 @@ export function clusterNames(origin: string, srvName?: string): readonly string[
 }
 
 /**
- * Returns each SRV name with the services whose records it shows: those of the first service that has any. A wildcard
- * cannot match part of a label, so secondaries could not answer for a suffix that the token does not name.
+ * Returns each SRV name with the services that supply its records. The first service that has any records is used. A
+ * wildcard cannot match part of a label, so secondaries could not answer for arbitrary suffixes, and only the token's
+ * own suffix is published.
  */
 function srvNames(origin: string, srvName: string | undefined): (readonly [string, readonly string[]])[] {
   const suffixes = srvName === undefined ? [""] : ["", `-${srvName}`];
@@ -88,7 +89,7 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
 
   const labels = labelsOf(members, peers, site);
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
-  // Clients get the unhealthy members only where they would otherwise get nothing, because the report may be outdated.
+  // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   const unhealthy = new Set(unhealthyMembers(reportOf(cluster)?.health));
   const addresses: RRset[] = [];
@@ -118,7 +119,10 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
 /** SRV records by service, and then by host and port. */
 type Services = ReadonlyMap<string, Map<string, Srv>>;
 
-/** Adds each host and port once. @param addressName The target for peers that have an address instead of a name. */
+/**
+ * Adds an SRV record for each distinct host and port.
+ * @param addressName The target for peers that have an address instead of a name.
+ */
 function addSrv(services: Services, service: string, peers: readonly Peer[], addressName: string): void {
   for (const { scheme, host, port, isAddress } of peers) {
     const set = services.get(service + SUFFIX[scheme]);
@@ -176,7 +180,7 @@ function labelsOf(
   return labels;
 }
 
-/** The URLs that DNS can express. */
+/** Parses the URLs, and skips those that DNS cannot express. */
 function peersOf(urls: readonly string[]): readonly Peer[] {
   return urls.flatMap((url): Peer[] => {
     const [, scheme, v6, host = "", port] = PEER_URL.exec(url) ?? [];
@@ -188,7 +192,7 @@ function peersOf(urls: readonly string[]): readonly Peer[] {
       if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return [];
       return [{ ...rest, host: ipaddr.process(v6).toString(), isAddress: true }];
     }
-    // For a host name, ipaddr.js builds an error with a stack trace, which is slow.
+    // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
     if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
       return [{ ...rest, host, isAddress: true }];
     return [{ ...rest, host: host.replace(/\.$/, ""), isAddress: false }];

@@ -2,7 +2,7 @@
 import { assert } from "#lib/assert.ts";
 import { MESSAGE_BYTES_MAX } from "./protocol.ts";
 
-/** @param message At most 65,535 bytes. */
+/** Adds the length prefix to a message of at most 65,535 bytes. */
 export function frame(message: Uint8Array): Buffer {
   assert(
     message.length <= MESSAGE_BYTES_MAX,

@@ -1,12 +1,16 @@
 /**
- * Queues the UDP queries of each network that need the registry. Node reads only 32 datagrams in a turn of the event
- * loop. If each started a lookup, a flood would wait in the socket's buffer, ahead of all other networks' queries. Pure.
+ * Queues the UDP queries that need the registry, with one queue for each client network. Node reads only 32 datagrams
+ * per turn of the event loop. If each datagram started a lookup, a flood would pile up in the socket's buffer and delay
+ * the queries of all other networks. Pure.
  */
 
 /** The limits for one network. */
 const RUNNING_MAX = 4;
 const WAITING_MAX = 512;
-/** The main thread answers in the order of the calls, so a new network's lookup waits for up to this many others. */
+/**
+ * The limit for all networks together. The main thread handles lookups in order, so a new network's lookup waits for up
+ * to this many others.
+ */
 const TOTAL_RUNNING_MAX = 32;
 
 interface Queue {
@@ -17,7 +21,10 @@ interface Queue {
 /** Check `isFull` before each `run`, because `run` does not enforce the limit on waiting queries. */
 export class LookupQueues {
   readonly #networks = new Map<string, Queue>();
-  /** The queues that wait only for the total limit, in the order of their turns. Networks that were idle go first. */
+  /**
+   * The queues that are held back only by the total limit, in the order in which they run next. Networks that were idle
+   * go first.
+   */
   readonly #ready = { idle: new Set<Queue>(), busy: new Set<Queue>() };
   #running = 0;
 

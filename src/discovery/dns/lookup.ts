@@ -18,6 +18,7 @@ export type LookupOutcome =
   | { readonly type: "nameError" };
 
 /**
+ * Looks up one name and type.
  * @param name A lower-case name.
  * @param type A `TYPE` number. ANY returns only one record set (RFC 8482 §4.1).
  */

@@ -128,7 +128,7 @@ export class MessageWriter {
       for (const srv of set.data) this.#srv(set, srv);
       return;
     }
-    // The root stands in for the owner name, and takes one byte.
+    // Let dns2 encode the record with the root as its owner, and replace that one byte with the compressed name.
     for (const resource of resourcesOf(set, "")) {
       this.#name(set.name);
       for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#uint8(byte);
@@ -137,8 +137,9 @@ export class MessageWriter {
   }
 
   /**
-   * In a message, dns2 compresses the target, which RFC 2782 forbids and etcd 3.4 cannot read. Record by record it does
-   * not, but clients choose the targets, and an answer full of long ones took 60 ms instead of 2.
+   * Encodes an SRV record without dns2. When dns2 encodes a whole message, it compresses the target, which RFC 2782
+   * forbids and etcd 3.4 cannot read. It does not compress single records, but that is slow: clients choose the
+   * targets, and an answer full of long targets took 60 ms instead of 2.
    */
   #srv({ name, ttl }: RRset, { priority, weight, port, target }: Srv): void {
     this.#name(name);

@@ -2,7 +2,8 @@
  * Notifies secondaries of zone changes (RFC 1996), so that they need not wait for their refresh interval. Changes in
  * quick succession share one NOTIFY. An unanswered NOTIFY is retried with exponential backoff.
  *
- * dns2 writes and reads the messages. The socket is ours, because its client can set neither the opcode nor the source.
+ * dns2 writes and reads the messages. We use our own socket, because dns2's client can set neither the opcode nor the
+ * source address.
  */
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";

@@ -40,8 +40,8 @@ export function uint16(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Returns undefined for a message that must be ignored: one shorter than a header, or a response. Answering responses
- * could put two servers into an endless loop.
+ * Parses a query. Returns undefined for a message that must be ignored, because it is shorter than a header or is a
+ * response. Answering responses could put two servers into an endless loop.
  */
 export function readQuery(message: Uint8Array): Query | undefined {
   if (message.length < HEADER_BYTES) return undefined;

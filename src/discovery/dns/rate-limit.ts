@@ -11,7 +11,10 @@
 import { fnvOfText } from "#lib/bytes/fnv.ts";
 import { identifyNetwork } from "#lib/limits/client.ts";
 
-/** The most networks tracked. A full bucket needs no slot. When slots collide, one network's bucket is reset. */
+/**
+ * The maximum number of networks that are tracked. A full bucket needs no slot. When slots collide, one network's
+ * bucket is reset.
+ */
 const SLOTS = 65_536;
 const WINDOW_MS = 1_000;
 

@@ -1,11 +1,12 @@
 /**
- * The records of recently queried clusters. A client can miss the answer cache at will, with random names or types
- * below a token. Such a miss must not copy the cluster between threads and build its records again.
+ * Caches the records of recently queried clusters. A client can cause any number of misses in the answer cache by
+ * asking for random names or types below a token. Without this cache, each miss would copy the cluster between threads
+ * and build its records again.
  */
 import { LRUCache } from "lru-cache";
 import type { ZonePart } from "./lookup.ts";
 
-/** The estimated size in each thread. Beyond it, the least recently used cluster is dropped. */
+/** The limit on the cache's estimated size in each thread. Beyond it, the least recently used cluster is dropped. */
 const BYTES_MAX = 16 * 1024 * 1024;
 /** An upper estimate for one record with its names. */
 const RECORD_BYTES = 400;

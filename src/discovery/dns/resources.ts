@@ -9,7 +9,10 @@ export type EncodableSet = Exclude<RRset, { type: "SRV" }>;
 
 const TXT_STRING_BYTES_MAX = 255;
 
-/** @param name The owner name. */
+/**
+ * Converts a record set to one dns2 record per value.
+ * @param name The owner name.
+ */
 export function resourcesOf(set: EncodableSet, name = set.name): Resource[] {
   const common = { name, type: Packet.TYPE[set.type], class: Packet.CLASS.IN, ttl: set.ttl };
   return fieldsOf(set).map((fields) => new Packet.Resource({ ...common, ...fields }));
@@ -42,7 +45,10 @@ function fieldsOf(set: EncodableSet): readonly Partial<Resource>[] {
   }
 }
 
-/** dns2 corrupts a string whose length does not fit in one byte. @param text ASCII. */
+/**
+ * Splits ASCII text into strings of at most 255 bytes, because dns2 corrupts a string whose length does not fit in one
+ * byte.
+ */
 function splitText(text: string): string[] {
   return text.match(new RegExp(`.{1,${TXT_STRING_BYTES_MAX}}`, "gs")) ?? [""];
 }

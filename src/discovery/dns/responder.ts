@@ -59,7 +59,10 @@ interface ClusterPart extends ZonePart {
   readonly origin: string;
 }
 
-/** The most queries waiting for the registry. Further queries of busy networks get SERVFAIL, which resolvers retry. */
+/**
+ * The maximum number of queries that wait for the registry. Further queries from busy networks get SERVFAIL, which
+ * resolvers retry.
+ */
 const PENDING_MAX = 4096;
 
 export class Responder {
@@ -88,7 +91,8 @@ export class Responder {
   }
 
   /**
-   * Accepts any bytes, which must not change until the reply is ready. The caller owns the reply.
+   * Builds the reply to a message. The message may contain any bytes, and must not change until the reply is ready. The
+   * caller owns the reply.
    * @param from The source address of the query.
    * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
    */
@@ -140,7 +144,8 @@ export class Responder {
   ): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
-    // A secondary would merge the sets of a token and a domain with the same name.
+    // A token and a domain can have the same name. Send only one of them, because a secondary would merge their
+    // records.
     const origins = new Set<string>();
     let count = 0;
     for await (const cluster of this.#source.all()) {
@@ -213,9 +218,9 @@ export class Responder {
     };
     if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
     const network = identifyNetwork(from ?? "");
-    // TCP clients take turns in their lanes instead.
+    // Only UDP queries are queued here. TCP clients already take turns through their lanes.
     const isQueued = transport === "udp" && from !== undefined;
-    // The address may be forged, so its owner must still be able to ask over TCP.
+    // Reply with TC rather than an error. The source address may be forged, and its real owner can then retry over TCP.
     if (isQueued && this.#queues.isFull(network))
       return this.#truncations.take() ? bareReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
     if (!this.#pending.take(network)) return bareReply(query, message, RCODE.SERVFAIL);
@@ -257,7 +262,8 @@ export class Responder {
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
   #partsIn(zone: Zone, cluster: Cluster): readonly ClusterPart[] {
     const { clientPort } = this.#options;
-    // A member's ID or a custom token can spell the name of a child zone or a name server.
+    // Drop records that would replace the zone's own: a member's ID or a custom token can match the name of a child
+    // zone or a name server.
     const isAllowed = ({ name, type }: RRset): boolean =>
       zoneOf(this.zones, name.toLowerCase()) === zone && (type === "TXT" || !zone.taken.has(name));
     const partAt = (origin: string, labels: Site["labels"]): ClusterPart => ({
@@ -275,7 +281,10 @@ export class Responder {
     return parts;
   }
 
-  /** A zone of domains is a single scope, because domains are few and one can affect the names of another. */
+  /**
+   * A zone that holds custom domains is a single scope, because there are few domains, and one domain can affect the
+   * names of another.
+   */
   #scopeOf(zone: Zone, label: string | undefined): number {
     if (zone.holdsDomains) return this.#answers.scopeOf(zone.name);
     return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.scopeOf(label);
@@ -337,7 +346,7 @@ function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Lookup
   return encode(query, message, rcode, { authority: [negativeSoaOf(zone)] });
 }
 
-/** Encodes an answer, or SERVFAIL if the records fit in no message. */
+/** Encodes an answer, or SERVFAIL if the records exceed the largest possible message. */
 function encode(
   query: Query,
   message: Uint8Array,

@@ -23,15 +23,18 @@ export type TcpHandler = (
 ) => Uint8Array | undefined | Promise<DnsReply> | AsyncIterable<Uint8Array>;
 
 export interface TcpLimits {
-  /** Beyond this total, the client that has the most connections loses the one that has been idle longest. */
+  /**
+   * The limit for all clients together. Beyond it, the server closes the longest idle connection of the client that has
+   * the most connections.
+   */
   readonly connectionsMax: number;
   /** The limit per address (per /64 for IPv6). Further connections are closed at once. */
   readonly connectionsPerClientMax: number;
   /** A connection is closed after this long without a reply being written or drained (RFC 7766 §6.2.3). */
   readonly idleMs: number;
-  /** The most pending queries per connection. Reading pauses at this limit. */
+  /** The maximum number of pending queries per connection. Reading pauses at this limit. */
   readonly inFlightMax: number;
-  /** Charged with unsent replies and unfinished queries. */
+  /** Unsent replies and partly received queries count against this budget. */
   readonly budget?: SlowClientBudget | undefined;
 }
 
@@ -42,7 +45,10 @@ export const TCP_LIMITS: TcpLimits = {
   inFlightMax: 64,
 };
 
-/** A network gets this many times an address's connections. The usual ten times would be all connections. */
+/**
+ * A network may open this many times as many connections as one address. The usual factor of ten would let one network
+ * take all connections.
+ */
 const TCP_NETWORK_FACTOR = 4;
 
 export type TcpConnections = FairPool<TcpConnection>;
@@ -63,7 +69,7 @@ export class TcpServer {
   readonly #clients: PerClientLimit;
   readonly #idleTimer: NodeJS.Timeout;
 
-  /** @param byClient Servers that share this also share `connectionsMax`. */
+  /** @param byClient Servers that share this pool also share `connectionsMax`. */
   constructor(
     answer: TcpHandler,
     onError: (error: unknown) => void,

@@ -47,13 +47,13 @@ import type { Zone } from "./zone.ts";
 export interface DnsOptions extends Omit<ResponderOptions, "scopes"> {
   /** Each address serves UDP and TCP. Port 0 picks a port that is free for both. */
   readonly listen: readonly HostPort[];
-  /** Only warns of an address that is taken or not ready, as long as another one works. */
+  /** Skips an address that is in use or not ready, with a warning, as long as another address works. */
   readonly skipsUnusable?: boolean;
   /** UDP replies per second for each client network (IPv4 /24, IPv6 /48). 0 disables the limit. */
   readonly rateLimit: number;
   /** The number of UDP threads, capped at 1 without SO_REUSEPORT. 0 serves UDP on the main thread. */
   readonly udpThreads: number;
-  /** Charged with the bytes that wait for TCP clients. */
+  /** Bytes that are buffered for TCP clients count against this budget. */
   readonly budget?: SlowClientBudget;
   /** IP addresses and ports. They get a NOTIFY for every change, and may transfer the zones. */
   readonly secondaries: readonly HostPort[];
@@ -215,7 +215,7 @@ export class DnsServer {
         "cannot serve DNS on one address; if resolvers need it, restart the service once the address is usable",
         {
           address: joinHostPort(host, port),
-          // The kernel lists an IPv6 address while it still checks for duplicates, but nobody can bind it yet.
+          // The kernel lists an IPv6 address during duplicate address detection, but it cannot be bound yet.
           error: hasCode(error, "address_absent")
             ? "the address is tentative or was removed"
             : messageOf(error),

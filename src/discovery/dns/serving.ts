@@ -1,4 +1,4 @@
-/** The error handling and UDP rate limiting that every DNS thread puts around its responder. */
+/** The error handling and UDP rate limiting that wrap the responder in every DNS thread. */
 
 import type { HostPort } from "#lib/host-port.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
@@ -33,7 +33,10 @@ export type Respond = (
   from?: string,
 ) => DnsReply | Promise<DnsReply>;
 
-/** @param onError Called with the exception behind each SERVFAIL. */
+/**
+ * Wraps a responder so that it answers SERVFAIL instead of throwing.
+ * @param onError Called with the exception behind each SERVFAIL.
+ */
 export function respondAlways(
   responder: Pick<Responder, "respond">,
   onError: (error: unknown) => void,
@@ -52,9 +55,12 @@ export function respondAlways(
   };
 }
 
-/** All UDP queries are one client of the main thread, because anybody can forge their addresses. */
+/** On the main thread, all UDP queries share one lane, because anybody can forge their source addresses. */
 export const udpLane: Lane = new Lane(UDP_CLIENTS);
-/** Further queries are dropped, as a full socket buffer would drop them. */
+/**
+ * The maximum number of queries that wait in `udpLane`. Further queries are dropped, as a full socket buffer would drop
+ * them.
+ */
 const WAITING_MAX = 4096;
 
 /** Wraps the responder for serving UDP on the main thread. */

@@ -17,7 +17,7 @@ import { bareReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 import type { Zone } from "./zone.ts";
 
-/** The most concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
+/** The maximum number of concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
 const TRANSFERS_MAX = 10;
 /** A longer IXFR query gets the whole zone, because dns2 can take seconds to parse a hostile message of 64 KiB. */
 const IXFR_BYTES_MAX = 2048;
@@ -119,7 +119,10 @@ function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
   return finishMessage(writer, query);
 }
 
-/** @param zone Only the first message of a reply repeats the question. */
+/**
+ * Starts one message of a transfer.
+ * @param zone Set only for the first message, which repeats the question.
+ */
 function startMessage(query: Query, zone?: string): MessageWriter {
   const flags = FLAG.QR | FLAG.AA | (query.flags & FLAG.RD);
   const header = { id: query.id, flags, opcode: OPCODE.QUERY, rcode: RCODE.NOERROR };

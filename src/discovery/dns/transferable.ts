@@ -6,8 +6,8 @@ import { isHostLabel } from "../rules/domain-name.ts";
 const SET_RECORDS_MAX = 100;
 
 /**
- * BIND's `check-names` wants a host name as an SRV target, which excludes underscores. A set is left out as a whole,
- * because a part of the peers would found a wrong cluster.
+ * BIND's `check-names` requires an SRV target to be a host name, which excludes underscores. A set is either sent whole
+ * or left out, because members that saw only some of their peers would bootstrap the wrong cluster.
  */
 export function isTransferable(set: RRset): boolean {
   if (set.data.length > SET_RECORDS_MAX) return false;

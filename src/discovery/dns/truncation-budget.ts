@@ -1,4 +1,7 @@
-/** Limits the truncated replies to flooding networks. Sending is most of a query's cost, and would delay other networks. */
+/**
+ * Limits the truncated replies that are sent to flooding networks. Sending is the most expensive part of a query, so
+ * replying to a whole flood would delay other networks.
+ */
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
 const BURST = 500;

@@ -88,7 +88,10 @@ export function zoneOf(zones: readonly Zone[], name: string): Zone | undefined {
   return zones.find((zone) => isWithin(name, zone.name));
 }
 
-/** @param index The registry's last index. It grows with every visible change, even across restarts. */
+/**
+ * Builds a zone's SOA record.
+ * @param index The registry's last index. It grows with every visible change, even across restarts.
+ */
 export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }> {
   return {
     name: zone.name,

@@ -20,7 +20,7 @@ export function showStorage({ discovery }: HttpServices): HttpHandler {
     Promise.resolve(json(discovery.describeStorage(readParameters(STORAGE_PARAMETERS, queryOf(c)).limit)));
 }
 
-/** Responds with one step of a purge. The cursor is the registry's own, in base64url. */
+/** Responds with one step of a purge. The cursor is the registry's cursor, encoded as base64url. */
 export function purgeTokens({ discovery }: HttpServices): HttpHandler {
   return async (c) => {
     const given = readParameters(PURGE_PARAMETERS, await parametersOf(c));

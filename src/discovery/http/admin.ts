@@ -36,7 +36,10 @@ export const LIST_PARAMETERS = {
 
 export const EXTEND_PARAMETERS = { extend: EXTENSION };
 
-/** Sets the context's `caller`. @throws RefusedError like `Access.admin`. */
+/**
+ * Requires an admin key, and sets the context's `caller`.
+ * @throws RefusedError like `Access.authenticateAdmin`.
+ */
 export function requireAdminKey(services: HttpServices): HttpMiddleware {
   return (c, next) => {
     c.set("caller", services.access.admin(credentialsOf(services, c)));
@@ -44,7 +47,7 @@ export function requireAdminKey(services: HttpServices): HttpMiddleware {
   };
 }
 
-/** Responds with one step of a search. The cursor is the registry's own, in base64url. */
+/** Responds with one step of a search. The cursor is the registry's cursor, encoded as base64url. */
 export function listTokens({ discovery }: HttpServices): HttpHandler {
   return async (c) => {
     const { olderThan, newerThan, cursor, ...filters } = readParameters(LIST_PARAMETERS, queryOf(c));
@@ -90,7 +93,7 @@ function tokenOf(c: HttpContext): Token {
 }
 
 async function details(services: HttpServices, c: HttpContext, cluster: Cluster): Promise<Response> {
-  // One commit ends the writes of many requests at once, and a large token is slow to describe.
+  // Yield first: one commit completes many requests at once, and describing a large token is slow.
   await requestLane(c).nextTurn();
   const url = discoveryUrlOf(cluster, services.urls.baseOf(c));
   const summary = tokenSummary(cluster, services.discovery.systemNow());
@@ -101,7 +104,10 @@ export function json(result: TokenList | TokenDetails | StorageUse | PurgeResult
   return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
 }
 
-/** Rejects unknown names, because a script with a mistyped filter would otherwise act on every token. */
+/**
+ * Parses a request's parameters. Unknown names are rejected, because a script with a mistyped filter would otherwise
+ * act on every token.
+ */
 export function readParameters<F extends FlagTable>(table: F, parameters: URLSearchParams): FlagValues<F> {
   const given = new Map<string, unknown>();
   for (const [name, value] of parameters) {

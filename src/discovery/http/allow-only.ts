@@ -1,6 +1,6 @@
 /**
- * The last route of a path, which answers OPTIONS and rejects every other method. hono's `methodNotAllowed` needs a 404
- * to react to, and no path has one while the discovery protocol takes all remaining paths.
+ * The last route of a path, which answers OPTIONS and rejects every other method. hono's `methodNotAllowed` does not
+ * work here: it reacts to a 404, which never occurs because the discovery protocol handles all remaining paths.
  */
 import type { HttpHandler } from "./context.ts";
 import { plainError, V2Refusal } from "./v2-error.ts";

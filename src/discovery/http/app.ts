@@ -1,5 +1,5 @@
 /**
- * The routes of the HTTP API. The first route that responds wins, and each path ends with its answer to all other
+ * The routes of the HTTP API. The first route that responds wins, and each path ends with a route for all other
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
 import { Hono } from "hono";
@@ -32,7 +32,7 @@ import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
 import { deleteKey, keyFailure, limitReads, putKey, readKey } from "./token.ts";
 
-/** The check of `/health` writes to the registry, so the requests of this time share one. */
+/** The health check writes to the registry, so all requests within this time share one check. */
 const HEALTH_CACHE_MS = 1000;
 
 export function createApp(services: HttpServices): App {

@@ -18,7 +18,10 @@ export interface HttpEnv {
     caller: Caller;
     /** The index at which the request read its token. A client that gets an error may wait from the next index. */
     readIndex: number | undefined;
-    /** A body can be read only once, and the page for a rejected form needs it again. */
+    /**
+     * The parsed body. It is kept because a body can be read only once, and the page for a rejected form needs it
+     * again.
+     */
     form: Promise<URLSearchParams> | undefined;
   };
 }
@@ -28,14 +31,14 @@ export type HttpContext = Context<HttpEnv>;
 export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 export type HttpMiddleware = MiddlewareHandler<HttpEnv>;
 
-/** Returns undefined in tests that call the app without a socket. */
+/** Returns Node's request and response, or undefined in tests that call the app without a socket. */
 export function bindingsOf(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.
   const env = c.env as Partial<NodeBindings> | undefined;
   return env?.incoming !== undefined && env.outgoing !== undefined ? (env as NodeBindings) : undefined;
 }
 
-/** The lane for work that follows an `await`, and may be long. */
+/** Returns the request's lane. Use it for work that follows an `await` and may take long. */
 export function requestLane(c: HttpContext): Lane {
   const incoming = bindingsOf(c)?.incoming;
   return incoming === undefined ? ownLane : laneOf(incoming);

@@ -21,7 +21,10 @@ export function unknownCustomTokenRefusal({ key }: KeyName, baseUrl: string): V2
   );
 }
 
-/** @param value The size as text, or null if it is missing. */
+/**
+ * Creates a custom token.
+ * @param value The size as text, or null if it is missing.
+ */
 export async function putSize(
   services: HttpServices,
   c: HttpContext,

@@ -12,7 +12,7 @@ import { errorNameOf, plainError, statusOf, V2Refusal } from "./v2-error.ts";
 /** A Basic challenge would make a browser remember the key, and then send it with the requests of other sites. */
 const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
 
-/** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
+/** Converts any error on a token path to a V2Rejection, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
   if (error instanceof TokenGoneError) {
@@ -22,12 +22,15 @@ export function refusalOf(services: HttpServices, c: HttpContext, error: unknown
   if (error instanceof RefusedError)
     return new V2Refusal(errorNameOf(error.code), error.message, headersFor(error));
   const reason = reasonOf(services, `${c.req.method} /TOKEN`, error);
-  // A 5xx here would make the etcd that registers exit without printing the reason.
+  // After a 5xx, a registering etcd would exit without printing the reason.
   if (c.req.method === "PUT") return new V2Refusal("notStored", reason);
   return new V2Refusal("unavailable", reason, { "Retry-After": "1" });
 }
 
-/** The response to an error outside the discovery protocol. The log gets the route, because a path may hold a token. */
+/**
+ * Builds the response to an error outside the discovery protocol. It logs the route instead of the path, because a path
+ * may contain a token.
+ */
 export function plainFailure(services: HttpServices, c: HttpContext, error: unknown): Response {
   if (error instanceof V2Refusal) return plainError(statusOf(error.reason), error.message, error.headers);
   if (error instanceof RefusedError)

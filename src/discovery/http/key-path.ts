@@ -105,7 +105,10 @@ function parseNodeName(rest: string | undefined): NodeName {
   return isMemberId(rest) ? { type: "member", id: rest } : { type: "none", name: rest };
 }
 
-/** New members must spell the URL exactly as the registered members did. */
+/**
+ * Returns a token's discovery URL. If a member has registered, this is the URL that it used, because new members must
+ * spell it exactly the same.
+ */
 export function discoveryUrlOf({ token, kind, members }: Cluster, base: string): string {
   const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
   return (

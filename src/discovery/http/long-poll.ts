@@ -19,7 +19,10 @@ import { eventBody, memberNode } from "./v2-node.ts";
 /** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
 const UNREADABLE_PAUSE_MS = 2000;
 
-/** Answers a poll on a live token. @throws V2Refusal for an invalid waitIndex or a key that never changes. */
+/**
+ * Serves a long poll on a live token.
+ * @throws V2Rejection for an invalid waitIndex or a key that never changes.
+ */
 export async function answerPoll(
   services: HttpServices,
   c: HttpContext,

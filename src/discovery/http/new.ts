@@ -20,7 +20,7 @@ import { warningHeader } from "./warning-header.ts";
 const DEFAULT_SIZE = 3;
 const PORT_MAX = 65_535;
 
-/** Every parameter that `requestOf` can read, with its JSON Schema for `/openapi.json`. */
+/** Every parameter that `parseCreateRequest` can read, with its JSON Schema for `/openapi.json`. */
 export const NEW_PARAMETERS = {
   size: { type: "integer", minimum: 1, default: DEFAULT_SIZE, description: "number of voting members" },
   label: { type: "string", description: "label that helps the operator find the token" },
@@ -42,7 +42,7 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
-/** Also applies `--rate-limit` and `--new-key`. */
+/** Returns the handler of `/new`, which also applies `--rate-limit` and `--new-key`. */
 export function createToken(services: HttpServices): HttpHandler {
   const { access, clients, discovery, rateLimit, urls } = services;
   return async (c) => {
@@ -61,9 +61,11 @@ export function createToken(services: HttpServices): HttpHandler {
       idempotency &&
       (await discovery.createOnce({ ...wanted, ...idempotency.hashes }, idempotency.isGuessable));
     const cluster = once?.cluster ?? (await discovery.create(wanted));
-    // The token decides, because `--require-owner-key` may have changed since the first request.
+    // Return an owner key only if the stored token has one, because `--require-owner-key` may have changed since the
+    // first request.
     const ownKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
-    // A stranger who guesses the key of an old token must not be able to delete the token.
+    // Somebody who guesses the idempotency key of an existing token must not get its owner key, which could delete the
+    // token.
     const ownerKey = idempotency?.isGuessable === true ? undefined : ownKey;
     const warnings = warningsOf(cluster);
     const headers =
@@ -79,7 +81,10 @@ export function createToken(services: HttpServices): HttpHandler {
   };
 }
 
-/** The form's field comes first, because a browser may also send the credentials of a reverse proxy. */
+/**
+ * Authenticates the client. The form's key field takes precedence over the Authorization header, because a browser may
+ * also send the credentials of a reverse proxy.
+ */
 async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller> {
   const { from, key } = credentialsOf(services, c);
   const typed = c.req.method === "GET" ? undefined : typedKey((await formOf(c)).get("key"));

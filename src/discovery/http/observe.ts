@@ -7,8 +7,8 @@ import { keyNamesOf } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
 /**
- * This wraps a handler instead of being a middleware, because each middleware costs every request several promises.
- * @param fail Answers the errors of `handle`, so that they are counted too.
+ * This wraps a handler instead of being a middleware, because each middleware adds several promises to every request.
+ * @param fail Turns the errors of `handle` into responses, so that they are counted too.
  */
 export function observe(
   services: HttpServices,

@@ -78,7 +78,10 @@ export function about({ options, urls }: HttpServices): HttpHandler {
   };
 }
 
-/** RFC 9116. The file comes from the current settings, so its expiry moves with the clock. */
+/**
+ * Serves security.txt (RFC 9116). The file is generated from the current settings, so its expiry is always 30 days
+ * ahead.
+ */
 export function securityText({ options: { contact } }: HttpServices): HttpHandler {
   return () => {
     if (contact === undefined) return plainError(404, "the operator has not set --contact");
@@ -87,7 +90,7 @@ export function securityText({ options: { contact } }: HttpServices): HttpHandle
   };
 }
 
-/** Tokens are secrets: no crawler may follow a link that holds one. */
+/** Disallows all crawling, because links contain tokens, which are secret. */
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 

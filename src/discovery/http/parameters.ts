@@ -19,7 +19,11 @@ export function queryText(url: string): string {
   return start === -1 ? "" : url.slice(start + 1);
 }
 
-/** Invalid escapes are tolerated, because part of the query may be meant for a proxy. @throws V2Refusal invalidForm. */
+/**
+ * Returns the parameters in the query. Invalid escapes are tolerated, because part of the query may be meant for a
+ * proxy.
+ * @throws V2Rejection invalidForm.
+ */
 export function queryOf(c: HttpContext): URLSearchParams {
   const text = queryText(c.req.raw.url);
   return text === "" ? NO_PARAMETERS : parse(text);

@@ -1,6 +1,6 @@
 /**
- * Port 80 of a public service. It answers ACME challenges and redirects browsers. Programs get an error instead, because
- * one that followed a redirect would keep sending its token in clear text, and nobody would notice.
+ * Port 80 of a public service. It answers ACME challenges and redirects browsers. Other clients get an error, because a
+ * program that followed the redirect would keep sending its token in clear text, and nobody would notice.
  */
 
 import { Hono } from "hono";

@@ -38,7 +38,7 @@ export type RequestTimeouts = Pick<ListenerLimits, "headersMs" | "requestMs" | "
 const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 2_000 };
 /** Longer than the 60 s idle timeout of load balancers, so that they close the connection first. */
 const KEEP_ALIVE_MS = 75_000;
-/** A response that makes no progress for `--wait-timeout` plus this time loses its connection. */
+/** A connection is closed if its response makes no progress for `--wait-timeout` plus this time. */
 const STALLED_MS = 60_000;
 /** The limit for all listen addresses together. An idle connection costs about 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
@@ -61,7 +61,9 @@ export interface HttpServerOptions {
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
   readonly clients: Pick<ClientAddresses, "directClientOf" | "forwardedFor" | "forwardedForCall">;
-  /** The most connections, and the most HTTP/2 requests, that one address may have open. 0 disables the limit. */
+  /**
+   * The maximum number of connections, and of HTTP/2 requests, that one address may have open. 0 disables the limit.
+   */
   readonly clientLimit: number;
   /** Called for each connection that exceeds `clientLimit`. */
   readonly onClientLimit: (ip: string, level: ClientLevel) => void;
@@ -135,7 +137,8 @@ export class HttpServer {
     this.#split = new Http2Splitter({
       grpc: (socket) => this.#grpc.serve(socket),
       http: (socket) => this.#http2.serve(socket),
-      // HSTS only protects a public service's visitors from strangers' cookies after their first visit.
+      // Hosts in the DNS zone can plant cookies for a public service, and HSTS prevents that only after a browser's
+      // first visit.
       clearsCookies: options.hsts !== undefined && options.tls !== undefined,
       headersMs: timeouts.headersMs,
     });
@@ -266,7 +269,7 @@ function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string
     const name = rawHeaders[at];
     if (name?.length === 4 && name.toLowerCase() === "host") hosts++;
   }
-  // A proxy may have routed the request by a different one of them.
+  // A proxy may have routed the request by a different Host header than the one that we would use.
   if (hosts > 1) return `the request has ${hosts} Host headers; send one`;
   if (hosts === 0 && httpVersion !== "1.0") return "the request has no Host header; HTTP/1.1 requires one";
   return undefined;

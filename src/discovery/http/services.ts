@@ -24,7 +24,7 @@ export interface HttpServices extends ProtocolServices, ConsoleOptions {
 export interface ConsoleOptions {
   /** Only for a service without `--admin-key`. */
   readonly signInLink?: SignInLink | undefined;
-  /** The check of `quorate doctor`, which the service may not import. */
+  /** The zone check of `quorate doctor`. It is passed in because the service may not import the tools. */
   readonly diagnoseZone?: ((zone: ServedZone) => Promise<ZoneReport>) | undefined;
 }
 

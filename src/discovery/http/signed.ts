@@ -25,7 +25,7 @@ export async function serveSigned(services: HttpServices, c: HttpContext): Promi
   const [key] = keyNamesOf(c.req.path) ?? [];
   if (key?.kind !== "signed" || key.node.type !== "directory")
     throw new V2Refusal("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
-  // No client waits from an error's index, so a refusal needs no read of its own.
+  // Clients of signed tokens never wait from an error's index, so an error response need not read the token.
   c.set("readIndex", services.discovery.baseIndex);
   const serve = c.req.method === "POST" ? post : read;
   const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
@@ -76,7 +76,8 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
     });
   const verified = verifyMessage(token, body);
   let caller: Caller | undefined;
-  // Only a message that creates its token counts, so a neighbour at the same address cannot block a cluster's reports.
+  // Count only a message that creates its token against the rate limit, so that another client at the same address
+  // cannot block a cluster's reports.
   const creator = (): Caller => {
     if (caller === undefined) rateLimit.admit(from, access.isStrongCreator(credentials.key));
     caller ??= access.creator(credentials, "pass it with --access-key-file");
@@ -93,7 +94,10 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   return { cluster, index };
 }
 
-/** Here 404 means that the token may come back, and 409 only that the signer must read the token again. */
+/**
+ * Adjusts the status codes for signed tokens. Here 404 means that the token may come back, and 409 means only that the
+ * signer must read the token again.
+ */
 function rethrow(services: HttpServices, error: unknown): never {
   if (error instanceof TokenGoneError)
     throw new V2Refusal(

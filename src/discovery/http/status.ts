@@ -49,7 +49,10 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-/** The admin API includes these fields. scripts/reference/openapi/schemas.ts describes them. */
+/**
+ * Builds a token's status, which the admin API also includes. scripts/reference/openapi/schemas.ts describes the
+ * fields.
+ */
 export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: Cluster): TokenStatus {
   // A declared member is not waiting until it has registered.
   const waiting = isSealed(cluster) ? [] : votersOf(cluster).filter((member) => member.from !== "");

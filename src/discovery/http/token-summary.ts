@@ -38,7 +38,10 @@ export interface Problem {
   readonly advice?: string | undefined;
 }
 
-/** @param now Milliseconds since 1970. */
+/**
+ * Returns the most important problem of a token, if it has one.
+ * @param now Milliseconds since 1970.
+ */
 export function problemOf(cluster: Cluster, now: number): Problem | undefined {
   const health = healthOf(cluster, now);
   const [worst] = health?.problems ?? [];

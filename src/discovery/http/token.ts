@@ -29,9 +29,15 @@ import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
 import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
 import { warningHeader } from "./warning-header.ts";
 
-/** The most concurrent reads. Further reads of busy networks get a 503, which etcd retries. After a 429, it would exit. */
+/**
+ * The maximum number of concurrent reads. Further reads from busy networks get a 503, which etcd retries. After a 429,
+ * etcd would exit.
+ */
 const READS_IN_FLIGHT_MAX = 10_000;
-/** A longer list of members is rendered in a turn of its own. For a short one, the turn would cost more than the list. */
+/**
+ * A longer list of members waits for its turn in the client's lane before it is rendered. For a short list, waiting
+ * would cost more than rendering.
+ */
 const SHORT_LIST_MEMBERS = 7;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
@@ -60,7 +66,7 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
     try {
       return await read(c);
     } catch (error) {
-      // Answering an error may read the token again, which must count as well.
+      // Handle the error here, because that may read the token again, and this read must count against the limit too.
       return await keyFailure(services, c, error);
     } finally {
       inFlight.release(network);
@@ -69,7 +75,7 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
   return (c) => (c.req.url.includes("wait=") ? read(c) : readWithinLimit(c));
 }
 
-/** Chooses the form of the response to a GET. `keyFailure` answers the errors of this and the other handlers. */
+/** Chooses the form of the response to a GET. `handleKeyError` handles the errors of this and the other handlers. */
 export function readKey(services: HttpServices, browser: BrowserPages, c: HttpContext): Promise<Response> {
   if (wantsSigned(c)) return serveSigned(services, c);
   const parameters = queryOf(c);
@@ -123,7 +129,8 @@ async function getKey(
   const { key, cluster, index } = requireLive(await lookUp(services, c, names));
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
-    // A cached token may lack a member that registered elsewhere. A balancer can retry a 503, but not an open poll.
+    // The cached token may lack a member that registered at another front end, so fail now if this one is not ready. A
+    // load balancer can retry a 503, but not a poll that is already open.
     const awaited = key.node;
     if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
       services.discovery.checkReady();
@@ -266,7 +273,7 @@ function deleted(before: V2Node, atIndex: number): Response {
 
 /** Turns any error into etcd's JSON. */
 export async function keyFailure(services: HttpServices, c: HttpContext, error: unknown): Promise<Response> {
-  // Every refusal carries its token's index. If the token cannot be read, the lowest index is still safe.
+  // Every error response carries its token's index. If the token cannot be read, the lowest index is still safe.
   if ((error instanceof RefusedError || error instanceof V2Refusal) && c.get("readIndex") === undefined)
     await lookUp(services, c).catch(() => undefined);
   const { reason, message, headers } = customTokenAdvice(services, c, error) ?? refusalOf(services, c, error);
@@ -313,7 +320,10 @@ async function lookUp(
   return best;
 }
 
-/** @throws RefusedError token_unknown, token_expired or token_retired. */
+/**
+ * Returns the live token of a lookup.
+ * @throws RefusedError token_unknown, token_expired or token_deleted.
+ */
 function requireLive({ key, found }: KeyLookup): Located {
   if (found.type !== "live") return refuseGone(found.tombstone);
   if (key === undefined) return refuseGone(undefined);

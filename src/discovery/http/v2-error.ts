@@ -1,5 +1,5 @@
 /**
- * Maps refusals to etcd v2 errors. etcd prints `message (cause) [index]` when it exits, so `cause` holds our
+ * Maps rejections to etcd v2 errors. etcd prints `message (cause) [index]` when it exits, so `cause` holds our
  * explanation.
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
@@ -29,7 +29,7 @@ export const V2_ERRORS = {
 
 export type V2RefusalName = keyof typeof V2_ERRORS;
 
-/** Codes that the rules do not define come from parameter parsing. */
+/** Maps an error code to a v2 error. Codes that are not in the table come from parsing parameters. */
 export function errorNameOf(code: ErrorCode): V2RefusalName {
   return REFUSAL_STATUSES[code]?.[0] ?? "invalidField";
 }
@@ -41,13 +41,19 @@ export function statusOf(name: V2RefusalName): number {
 
 export const JSON_TYPE = "application/json";
 
-/** @param index The client may wait from the next index. */
+/**
+ * Formats etcd's JSON error.
+ * @param index The client may wait from the next index.
+ */
 export function v2ErrorBody(name: V2RefusalName, cause: string, index: number): string {
   const { errorCode, message } = V2_ERRORS[name];
   return JSON.stringify({ errorCode, message, cause, index });
 }
 
-/** @param extra More headers, such as Allow or Retry-After. */
+/**
+ * Builds a response with etcd's JSON error.
+ * @param extra More headers, such as Allow or Retry-After.
+ */
 export function v2Error(
   name: V2RefusalName,
   cause: string,

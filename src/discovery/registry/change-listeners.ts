@@ -13,7 +13,7 @@ export interface ClusterChange {
 /** @param index The token's index after the change. A read may already have returned a higher one. */
 export type ChangeListener = (change: ClusterChange, index: number) => void;
 
-/** The events that only a registry with several front ends has. */
+/** Events that occur only in a registry with several front ends. */
 export interface SyncListeners {
   /** `Discovery.index` may have changed without a change to a cluster. */
   readonly onAdvance?: () => void;
@@ -33,7 +33,7 @@ export class ChangeListeners {
     this.#logger = logger;
   }
 
-  /** @returns a function that unsubscribes. */
+  /** Subscribes to changes, and returns a function that unsubscribes. */
   add(onChange: ChangeListener, sync?: SyncListeners): () => void {
     const subscriber = { onChange, ...sync };
     this.#subscribers.add(subscriber);

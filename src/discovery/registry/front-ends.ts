@@ -1,6 +1,7 @@
 /**
- * The front ends that share a registry. A client can choose among them, so the most permissive one decides what it may do.
- * Each describes itself whenever it announces its time (etcd/peer-clocks.ts).
+ * Tracks the front ends that share a registry, and compares their access flags. A client can choose any front end, so
+ * the most permissive one determines what the client may do. Each front end describes itself whenever it announces its
+ * time (etcd/peer-clocks.ts).
  */
 import { hostname } from "node:os";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -10,11 +11,14 @@ import type { ServeOptions } from "../config/serve-flags.ts";
 
 /** Front ends announce their time every 30 s. One that is silent for this long no longer counts. */
 export const SILENCE_MS_MAX = 100_000;
-/** Further front ends are ignored. */
+/** The maximum number of other front ends to track. */
 const PEERS_MAX = 100;
 
 export interface FrontEnd {
-  /** The host name and the first address. It survives a restart, so that the new flags replace the old ones. */
+  /**
+   * The host name and the first address. The name stays the same across restarts, so that new flags replace the old
+   * ones.
+   */
   readonly name: string;
   /** The flags that decide who may do what. A key file only appears as `set`, because a hash would allow guessing. */
   readonly access: Readonly<Record<string, unknown>>;
@@ -53,7 +57,7 @@ export class FrontEnds {
     this.#logger = logger;
   }
 
-  /** Returns the other front ends that run. A new front end knows them all after 30 s. */
+  /** Returns the other running front ends. A new front end knows them all after 30 s. */
   listPeers(): readonly PeerFrontEnd[] {
     this.#forgetSilent();
     return [...this.#peers.values()];

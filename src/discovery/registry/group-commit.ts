@@ -84,7 +84,7 @@ export class GroupCommit {
     try {
       stored = await this.#commit(batch, index, rejections);
     } catch (error) {
-      // The changes that gathered meanwhile were decided on top of the lost batch.
+      // The changes that were staged meanwhile must fail too, because they were decided on top of the failed batch.
       this.#fail([...batch, ...this.#nextBatch.splice(0)], error);
       // A broken invariant of the store stops the process on purpose: further writes could damage the registry.
       if (error instanceof InvariantError) throw error;

@@ -1,4 +1,7 @@
-/** Counts the stored clusters by their health. A cluster falls silent without a change, so the counts are kept by time. */
+/**
+ * Counts the stored clusters by their health. A cluster becomes silent through the passage of time, without any write,
+ * so the counts are kept by the time at which they change.
+ */
 import { type HealthVerdict, isFault, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
 import { isCluster, type TokenState } from "../rules/cluster-rules.ts";

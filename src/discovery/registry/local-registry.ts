@@ -42,7 +42,7 @@ export class LocalRegistry implements Registry {
   /** The domains and idempotency hashes of new clusters that are not durable yet. Each promise resolves when its claim has ended. */
   readonly #claims = new Map<string, Promise<void>>();
 
-  /** The registry closes the store. */
+  /** The registry takes ownership of the store and closes it. */
   constructor(store: SqliteStore, parent: Logger) {
     const logger = parent.named("discovery/registry");
     const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
@@ -115,7 +115,7 @@ export class LocalRegistry implements Registry {
     return cluster;
   }
 
-  /** @param claimed The domain that the decision may give to the token. Only this method passes it. */
+  /** @param claimed The domain that the decision may give to the token. Only this method's recursive call passes it. */
   async update<T>(token: Token, decide: Decide<T>, claimed?: string): Promise<Updated<T>> {
     const entry = this.#tokens.get(token);
     const { nextIndex } = this.#commits;

@@ -48,7 +48,9 @@ export async function openRegistry(options: ServeOptions, logger: Logger): Promi
   return { registry, location: storeLocation(etcd), metrics: registry.metrics, frontEnds };
 }
 
-/** Takes the keys out of a backup that was put in the registry's place. Call this before anything generates new ones. */
+/**
+ * Unpacks the keys from a backup that was restored as the registry file. Call this before anything generates new keys.
+ */
 export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger): void {
   const registry = join(data, REGISTRY_FILE);
   if (etcd !== undefined || !existsSync(registry)) return;

@@ -1,4 +1,4 @@
-/** Leaves the time of a finished backup in the registry, where the console of every front end finds it. */
+/** Records the time of a finished backup in the registry, so that the console of every front end can show it. */
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { EnvironmentError } from "#lib/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * The place where the service keeps its tokens. local-registry.ts implements it for one process over SQLite, and
- * etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
+ * The interface of the store that holds the service's tokens. local-registry.ts implements it for one process over
+ * SQLite, and etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
  */
 
 import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
@@ -21,7 +21,7 @@ export interface StatePage {
   readonly states: readonly (Cluster | Tombstone)[];
   /** Undefined at the end of the registry. An empty page does not mark the end. */
   readonly next: string | undefined;
-  /** Drops tombstones of this page before their time. @returns those that were still stored. */
+  /** Drops tombstones of this page before they are due, and returns those that were still stored. */
   forget(tombstones: readonly Tombstone[]): Promise<readonly Tombstone[]>;
 }
 
@@ -42,7 +42,10 @@ export interface Decision<T> {
   readonly events?: number;
 }
 
-/** Decides on a token's stored state, or throws a refusal. It runs again after a conflict, and only its last run counts. */
+/**
+ * Decides on a change to a token's stored state, or throws a rejection. It runs again after a conflict, and only its
+ * last run counts.
+ */
 export type Decide<T> = (state: TokenState, nextIndex: number) => Decision<T>;
 
 export interface Updated<T> {
@@ -66,11 +69,14 @@ export interface Registry {
   readonly baseIndex: number;
   readonly listeners: ChangeListeners;
   readonly usage: Usage;
-  /** A caller that subscribes in the same turn of the event loop misses no later change. */
+  /** Reads a token. A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken, idempotency_key_used. */
   insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
-  /** Returns or rejects only when the state behind the decision is durable. Updates of one token keep their order. */
+  /**
+   * Applies a decision to a token. It resolves or rejects only once the state that the decision saw is durable. Updates
+   * of one token keep their order.
+   */
   update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;
   /**
    * Like `update`, for a registration. If this front end dies before it responds, the member can retry at any other.
@@ -81,7 +87,7 @@ export interface Registry {
     decide: Decide<RegistrationPlan>,
     stopping: AbortSignal,
   ): Promise<Updated<RegistrationPlan>>;
-  /** Returns the stored token with this `hashedLabelOf`. It may have expired or been deleted. */
+  /** Returns the stored token whose `computeHashedLabel` is `label`. It may have expired or been deleted. */
   tokenOfLabel(label: string): Promise<Token | undefined>;
   /** Returns the token that has this `idempotencyHash`, until its tombstone is dropped. It sees every acknowledged change. */
   tokenOfIdempotencyHash(hash: string): Promise<Token | undefined>;
@@ -97,7 +103,10 @@ export interface Registry {
    */
   page(query: TokenQuery): Promise<ClusterPage>;
   cursorAfter(cluster: Cluster): string;
-  /** Reads everything that is charged, a page at a time. @throws RefusedError bad_cursor. */
+  /**
+   * Reads everything that counts against the storage limit, a page at a time.
+   * @throws RefusedError bad_cursor.
+   */
   scan(cursor: string | undefined): Promise<StatePage>;
   /** Runs `work`, unless another front end is doing so. */
   housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
@@ -113,7 +122,7 @@ export interface Registry {
   /** Replaces one of those records atomically, unless it stays the same. `change` may run again. */
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void>;
   stats(): Promise<StoreStats>;
-  /** Tests a write that clients cannot see. */
+  /** Checks that the store accepts writes, with a write that clients cannot see. */
   checkWritable(): Promise<void>;
   /** See `Discovery.checkReady`. */
   checkReady(): void;

@@ -11,7 +11,10 @@ export interface ChangingClusters {
   onChange(listener: (change: ClusterChange) => void): () => void;
 }
 
-/** The snapshot starts at the first `next()`. Clusters come by `createdIndex`, then those deleted in the meantime. */
+/**
+ * Yields the clusters as they were at the first `next()`. They come in the order of `createdIndex`, followed by those
+ * that were deleted in the meantime.
+ */
 export async function* snapshotOf(clusters: ChangingClusters): AsyncGenerator<Cluster> {
   /** The old values of changed clusters. Undefined marks a cluster created after the snapshot started. */
   const saved = new Map<Token, Cluster | undefined>();

@@ -21,7 +21,7 @@ export class RejectedChangeError extends Error {
   }
 }
 
-/** The store is unusable. The message names its location, so it belongs in the log only. */
+/** The store is unusable. The message contains the store's location, so log it but do not send it to clients. */
 export class StoreError extends EnvironmentError {
   readonly reason: string;
 
@@ -34,7 +34,10 @@ export class StoreError extends EnvironmentError {
 /** The code of a StoreError for a store that does not respond. */
 export const UNREACHABLE = "registry_unreachable";
 
-/** The registry logs the start and the end of an outage, so the failures in between are not logged. */
+/**
+ * Whether the error means that the store is unreachable. Callers need not log such an error, because the registry logs
+ * the start and the end of an outage.
+ */
 export function isOutage(error: unknown): boolean {
   return error instanceof StoreError && error.code === UNREACHABLE;
 }

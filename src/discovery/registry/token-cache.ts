@@ -35,7 +35,8 @@ export class TokenCache {
   }
 
   /**
-   * Use the entry before the next `await`, so that each decision builds on the previous one.
+   * Returns a token's entry, and loads it if needed. Use the entry before the next `await`, so that each decision
+   * builds on the previous one.
    * @throws EnvironmentError when the store cannot be read.
    */
   get(token: Token): TokenEntry {

@@ -1,15 +1,24 @@
-/** Both stores file a generated token under the hash in its DNS label, so that one entry serves both kinds of lookup. */
+/**
+ * Both stores index a generated token by the hash in its DNS label, so that one entry serves lookups by token and by
+ * label.
+ */
 
 import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import { hashedLabelOf } from "../rules/dns-label.ts";
 
-/** A custom token is its own key. So is a minted token that was stored before labels were hashed, which callers must try next. */
+/**
+ * Returns a token's key in the index. A custom token is its own key. The same holds for a minted token that was stored
+ * before labels were hashed, so if the hashed key is missing, callers must also try the token itself.
+ */
 export function keyOfToken(token: string): string {
   const label = hashedLabelOf(token);
   return label === undefined ? token : keyOfLabel(label);
 }
 
-/** No token ends with a slash, so a client cannot create or request a token that is another token's key. */
+/**
+ * Returns the key for a hashed label. It ends with a slash, which no token does, so a client cannot create or request a
+ * token that equals another token's key.
+ */
 export function keyOfLabel(label: string): string {
   return `${label.slice(HASHED_LABEL_PREFIX.length)}/`;
 }

@@ -17,7 +17,7 @@ export abstract class Usage {
   protected held = new ClientTally();
   /** The part of `held` that eviction may be unable to free. */
   protected pinned = new ClientTally();
-  /** Counted together with `held`, which saves the metrics another reading of the registry. */
+  /** The health counts are kept together with `held`, so that the metrics need not scan the registry again. */
   health = new HealthTally();
   /** Whether a change stores the whole token again, and the old version stays until a compaction. */
   abstract readonly keepsHistory: boolean;

@@ -3,23 +3,29 @@ import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 
 export const HOUR_MS = 3_600_000;
-/** The hours share this many records, so each hour replaces the one from 31 days earlier. */
+/** The number of hourly records. They are reused in a ring, so each hour replaces the hour from 31 days earlier. */
 export const HOURS_MAX = 31 * 24;
-/** Beyond this number, the shortest outage is forgotten. */
+/** The maximum number of stored outages. Beyond it, the shortest outage is forgotten. */
 const OUTAGES_MAX = 100;
-/** The ratio between two classes of durations. A median is therefore within 5% of the exact one. */
+/**
+ * Durations are counted in a histogram whose classes grow by this ratio. A median is therefore within 5% of the exact
+ * value.
+ */
 const DURATION_RATIO = 1.1;
 /** About 19 days. Longer durations fall in this class. */
 const DURATION_CLASS_MAX = 150;
 
-/** Numbers that add up over time and over front ends. A numeric name is a class of durations (see `durationClassOf`). */
+/**
+ * Counters that can be summed over time and over front ends. A numeric name is a class of durations (see
+ * `toDurationClass`).
+ */
 export type Counts = Partial<Record<"created" | "completed" | "refused" | "queries" | number, number>>;
 
 export interface Hour {
   /** Hours since 1970. */
   readonly hour: number;
   readonly counts: Counts;
-  /** The part of the storage limit that was last in use. It also holds for later hours that have no record. */
+  /** The number of bytes last counted against the storage limit. It also applies to later hours that have no record. */
   readonly bytes: number;
 }
 
@@ -54,7 +60,7 @@ export interface Bucket {
   readonly bytes?: number | undefined;
 }
 
-/** Omits the names whose sum is 0. */
+/** Adds up counters, and omits those whose sum is 0. */
 export function addCounts(all: readonly (Counts | undefined)[]): Counts {
   const sum: Record<string, number> = {};
   for (const counts of all)
@@ -78,7 +84,7 @@ export function joinIntervals(intervals: readonly Interval[], gapMs: number): In
   return joined;
 }
 
-/** Front ends may report the same outage, so this is a union. */
+/** Merges two records. The outages are combined as a union, because several front ends may report the same outage. */
 export function addUptime(stored: Uptime | undefined, added: Uptime, now: number): Uptime {
   const all = [...(stored?.outages ?? []), ...added.outages].toSorted(([a], [b]) => a - b);
   const outages = joinIntervals(all, 0).filter(([, to]) => to > now - HOURS_MAX * HOUR_MS);
@@ -92,7 +98,7 @@ export function addUptime(stored: Uptime | undefined, added: Uptime, now: number
 /** The largest time that a Date can hold is 8.64e15. */
 const isAmount = (value: unknown): value is number => typeof value === "number" && value >= 0 && value < 8e15;
 
-/** @returns undefined for a damaged record, which the next write replaces. */
+/** Parses an hour's record. Returns undefined for a damaged record, which the next write replaces. */
 export function parseHour(text = ""): Hour | undefined {
   const { hour, counts, bytes } = parseJsonObject(text) ?? {};
   const isValid = isAmount(hour) && isAmount(bytes) && isJsonObject(counts);
@@ -101,7 +107,7 @@ export function parseHour(text = ""): Hour | undefined {
     : undefined;
 }
 
-/** @returns undefined for a damaged record. */
+/** Parses the uptime record. Returns undefined if it is damaged. */
 export function parseUptime(text = ""): Uptime | undefined {
   const { since, outages } = parseJsonObject(text) ?? {};
   const isInterval = (it: unknown): it is Interval =>
@@ -111,13 +117,13 @@ export function parseUptime(text = ""): Uptime | undefined {
     : undefined;
 }
 
-/** Durations up to a second are in class 0. */
+/** Returns the histogram class of a duration. Durations up to a second are in class 0. */
 export function durationClassOf(ms: number): number {
   const exact = Math.log(Math.max(1, ms / 1000)) / Math.log(DURATION_RATIO);
   return Math.min(DURATION_CLASS_MAX, Math.round(exact));
 }
 
-/** @returns undefined if no duration was counted. */
+/** Returns the median of the counted durations, or undefined if there are none. */
 export function medianMsOf(counts: Counts = {}): number | undefined {
   const classes = Array.from({ length: DURATION_CLASS_MAX + 1 }, (_, at) => counts[at] ?? 0);
   let remaining = classes.reduce((sum, count) => sum + count) / 2;
@@ -145,10 +151,10 @@ export function* bucketsOf({ hours, since, outages, now }: Activity, period: Per
   return all;
 }
 
-/** The name of the record in which `quorate registry backup` leaves `{ time }`, in milliseconds since 1970. */
+/** The name of the record in which `quorate registry backup` stores `{ time }`, in milliseconds since 1970. */
 export const LAST_BACKUP = "backup";
 
-/** @returns undefined for a missing or damaged record. */
+/** Returns the time of the last backup, or undefined for a missing or damaged record. */
 export function parseBackupTime(text = ""): number | undefined {
   const time = parseJsonObject(text)?.["time"];
   return isAmount(time) ? time : undefined;

@@ -13,7 +13,7 @@ export const TOKEN_FILTERS = {
   "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
 };
 
-/** A variable in the environment must not change what a purge deletes. */
+/** These flags have no environment variables, because a stray variable must not change what a purge deletes. */
 export const PURGE_FILTERS = {
   network: withoutVariable<readonly string[] | undefined>({
     ...text(
@@ -30,7 +30,7 @@ export const PURGE_FILTERS = {
   "include-protected": withoutVariable(boolean("also delete the tokens that eviction would keep")),
 };
 
-/** The command and the console turn these into a list of networks. */
+/** The CLI and the console resolve these filters to a list of networks. */
 export const NETWORK_FILTERS = {
   "larger-than": withoutVariable(
     optional(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),

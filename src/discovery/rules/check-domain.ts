@@ -2,7 +2,10 @@
 import { isHashedLabel, isWithin, normalDomain } from "./domain-name.ts";
 import { refuse } from "./refusal.ts";
 
-/** @returns the normalised domain. @throws RefusedError bad_domain, domain_not_allowed. */
+/**
+ * Checks a domain, and returns it in normalised form.
+ * @throws RefusedError bad_domain, domain_not_allowed.
+ */
 export function checkDomain(allowedDomains: readonly string[], text: string): string {
   const domain = normalDomain(text);
   if (domain === undefined)

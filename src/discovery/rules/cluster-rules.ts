@@ -35,14 +35,17 @@ import { refuse, TokenGoneError } from "./refusal.ts";
 import type { CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
 import { descriptorOf } from "./signed/stored-messages.ts";
 
-/** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
+/**
+ * The maximum number of registrations that a token records beyond its size. Further registrations fail with
+ * too_many_members.
+ */
 export const EXTRAS_MAX = 1000;
 /**
- * The most characters in all member values of one token, enough for 1,000 members with two long host names each. Every
+ * The maximum total length of a token's member values, enough for 1,000 members with two long host names each. Every
  * read returns all values, so without this limit a short request could produce megabytes.
  */
 export const VALUES_LENGTH_MAX = 262_144;
-/** A year. The tombstone of a signed token is dropped then, even if its founding window is longer. */
+/** One year. A signed token's tombstone is dropped after this time, even if its founding window is longer. */
 const WINDOW_KEPT_MS_MAX = 8760 * 3_600_000;
 
 export interface Rules {
@@ -64,7 +67,10 @@ export interface Moment {
 }
 
 export interface SignedMoment extends Moment {
-  /** The system's clock in milliseconds since 1970, as in the Date header. `now` ignores a correction for an hour. */
+  /**
+   * The system's clock in milliseconds since 1970, as in the Date header. It can differ from `now`, which ignores a
+   * jump of the system's clock for an hour.
+   */
   readonly systemNow: number;
 }
 
@@ -74,9 +80,11 @@ export interface Outcome {
   readonly state: Cluster | Tombstone;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
-  /** Whether the token has paid for this change in advance. */
+  /** Whether the token's creator was charged for this change in advance (storage/stored-size.ts). */
   readonly isPrepaid?: boolean;
-  /** Whether the old version that this change leaves behind is free while the store has plenty of room. */
+  /**
+   * Whether the old version that this change leaves behind is free of charge as long as the store has plenty of room.
+   */
   readonly usesSpareRoom?: boolean;
   /** Set if a signed message has added a founder. */
   readonly plan?: RegistrationPlan;
@@ -112,7 +120,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     members: [],
     removed: [],
     sealedIndex: undefined,
-    // These come last, because V8 adds each property after a spread in a slow way.
+    // Keep the spreads last, because V8 is slow to add properties that follow a spread.
     ...(srvName && { srvName }),
     ...(idempotencyHash && { idempotencyHash, parametersHash }),
   };
@@ -281,7 +289,8 @@ function repeatMember(
     );
   const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
   if (existing.answered) {
-    // A front end that dies after its commit cannot record that the response was lost.
+    // Recognise a retry by its connection, because a front end that dies after its commit cannot record that the
+    // response was lost.
     const isRetry = request.connection !== undefined && request.connection === existing.connection;
     if (isSealed(cluster) && role === "member" && !isRetry)
       refuse(
@@ -320,8 +329,8 @@ function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster
 }
 
 /**
- * Records that the response to a registration was lost, so the member may register again even after the seal.
- * A proxy always may, so nothing is recorded for it.
+ * Records that the response to a registration was lost, so that the member may register again even after the cluster is
+ * complete. A proxy may always register again, so nothing is recorded for it.
  * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
  * @returns undefined if nothing changes.
  */
@@ -342,7 +351,10 @@ export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: n
 
 // ---- deleting and expiring
 
-/** @param now Milliseconds since 1970. A token has expired at exactly its `expiresAt`. */
+/**
+ * A token has expired at exactly its `expiresAt`.
+ * @param now Milliseconds since 1970.
+ */
 export function isExpired(cluster: Cluster, now: number): boolean {
   return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
 }
@@ -384,13 +396,17 @@ export function deletionOf(
     ...(cluster.idempotencyHash && { idempotencyHash: cluster.idempotencyHash }),
   } as const;
   if (cluster.signed === undefined) return deletion;
-  // Anybody may have read the token's messages, so the tombstone must reject them for as long as they could create it.
+  // Anybody may have read the token's messages, so keep the tombstone for as long as a replayed message could create
+  // the token again.
   const { time = 0, foundUntil = 0 } = descriptorOf(cluster) ?? {};
   const validUntil = Math.max(now + 2 * CLOCK_SKEW_MAX_MS, Math.min(foundUntil, now + WINDOW_KEPT_MS_MAX));
   return { ...deletion, at: Math.max(now, time), forgetAt: Math.max(deletion.forgetAt, validUntil + 1) };
 }
 
-/** @throws TokenGoneError token_expired, token_retired or token_unknown. */
+/**
+ * Rejects a request for a token that is unknown, expired or deleted.
+ * @throws TokenGoneError token_expired, token_deleted or token_unknown.
+ */
 export function refuseGone(tombstone: Tombstone | undefined): never {
   if (tombstone === undefined)
     throw new TokenGoneError(

@@ -45,7 +45,7 @@ export interface Member {
   readonly discoveryUrl: string | undefined;
   /**
    * False if the response to the registration was lost, or if a declared member has not registered yet. Only then may
-   * the member register again on a new connection after the seal.
+   * the member register again on a new connection once the cluster is complete.
    */
   readonly answered: boolean;
   /** The client connection that carried the registration, if a load balancer named it (connection-name.ts). */
@@ -57,7 +57,7 @@ export function hasRegistered({ from, answered }: Pick<Member, "from" | "answere
   return from !== "" || answered;
 }
 
-/** A member deleted before the seal. Clients that have seen it must reread the token. */
+/** A member that was deleted before the cluster was complete. Clients that have seen it must reread the token. */
 export interface RemovedMember {
   readonly id: MemberId;
   readonly createdIndex: number;
@@ -78,15 +78,21 @@ export interface RefusedRegistration {
   readonly code?: ErrorCode | undefined;
 }
 
-/** `registrations` are in the order of `Cluster.members`. signed/stored-messages.ts reads the envelopes. */
+/**
+ * The stored messages of a signed token. `registrations` are in the same order as the cluster's `members`.
+ * signed/stored-messages.ts reads the envelopes.
+ */
 export interface SignedMessages extends SignedState {
   /** When the report arrived, in milliseconds since 1970. */
   readonly reportedAt?: number;
-  /** The address that pays for a report beyond the prepaid size. */
+  /** The address that is charged for the part of a report that exceeds the prepaid size. */
   readonly reportedFrom?: string;
-  /** When the token has regained all its prepaid messages (stored-size.ts), in milliseconds since 1970. */
+  /**
+   * The time at which the token will have regained all its prepaid messages (stored-size.ts), in milliseconds since
+   * 1970.
+   */
   readonly busyUntil?: number;
-  /** The same for its free announcements (signed/accept-announcement.ts). */
+  /** Like `busyUntil`, for the token's free announcements (signed/accept-announcement.ts). */
   readonly announcingUntil?: number;
 }
 
@@ -112,7 +118,7 @@ export interface Cluster {
   readonly label?: string | undefined;
   /** The name of the key that created the token. */
   readonly createdBy?: string | undefined;
-  /** The address that pays for the token (stored-size.ts). Older tokens have none. */
+  /** The address that is charged for the token's storage (stored-size.ts). Older tokens have none. */
   readonly createdFrom?: string | undefined;
   /** The SHA-256 of the owner key, in hex. */
   readonly ownerKeyHash?: string | undefined;
@@ -134,7 +140,7 @@ export type SignedCluster = Cluster & { readonly signed: SignedMessages };
 
 export type MemberRole = "member" | "proxy";
 
-/** @param rank A position in `Cluster.members`. */
+/** Returns whether the member at a position in `members` is a voter or a proxy. */
 export function roleOf(cluster: Pick<Cluster, "size">, rank: number): MemberRole {
   return rank < cluster.size ? "member" : "proxy";
 }

@@ -1,8 +1,8 @@
 /**
- * Detects members that cannot be in the same cluster. The second one is rejected when it registers. etcd would notice
- * only once the cluster is complete, and then every member would exit. Pure.
+ * Detects members that cannot be in the same cluster, and rejects the second of them when it registers. etcd would
+ * notice only once the cluster is complete, and then every member would exit. Pure.
  *
- * A message leaves out the rejected member, which logs, lists and pages put next to it.
+ * The error messages do not name the rejected member, because logs, lists and pages show its name next to them.
  */
 import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
@@ -82,8 +82,8 @@ function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerU
 }
 
 /**
- * A loopback peer URL works only if all members share a machine. Another member disproves that by registering from
- * elsewhere or by advertising an external address. A host name proves nothing, since it may resolve to loopback.
+ * A loopback peer URL works only if all members share a machine. They evidently do not if another member registers from
+ * a different address, or advertises an external address. A host name proves nothing, since it may resolve to loopback.
  */
 function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
   const ours = newMember.peerUrls.find(isLocalOnly);

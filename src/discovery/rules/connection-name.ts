@@ -1,13 +1,14 @@
 /**
  * A load balancer names each client connection in this header. A registration that is retried after a lost response has
- * the same name, and one from a restarted member has another. etcd's own requests do not tell these cases apart.
+ * the same name, while a registration from a restarted member has a different name. Nothing in etcd's own requests
+ * tells these cases apart.
  */
 export const CONNECTION_HEADER = "x-quorate-connection";
 
 /** A longer name is ignored, because it would be stored with the member. */
 const NAME_LENGTH_MAX = 128;
 
-/** @returns undefined for a missing or overlong header. */
+/** Returns the name in the header, or undefined if the header is missing or too long. */
 export function connectionNameOf(header = ""): string | undefined {
   return header === "" || header.length > NAME_LENGTH_MAX ? undefined : header;
 }

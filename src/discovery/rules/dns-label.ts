@@ -1,13 +1,17 @@
 /**
- * A token's label in the zones. Names reach resolvers' logs, secondaries and certificate logs, while a token grants access
- * to its cluster. The label of a generated token is therefore a hash, from which only the registry can find the token.
+ * A token's label in the DNS zones. DNS names end up in resolvers' logs, on secondaries and in certificate logs, so
+ * they must not reveal the token, which grants access to its cluster. The label of a generated token is therefore a
+ * hash, which only the registry can map back to the token.
  */
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { toHashedLabel } from "#wire/signed/token-domain.ts";
 import type { Cluster } from "./cluster.ts";
 import { customLabelOf, isMintedToken } from "./domain-name.ts";
 
-/** One change needs its token's label up to nine times. Beyond this number of labels, all are forgotten. */
+/**
+ * Labels are cached, because one change needs its token's label up to nine times. The cache is cleared when it reaches
+ * this size.
+ */
 const RECENT_MAX = 1000;
 const recent = new Map<string, string>();
 
@@ -21,7 +25,7 @@ export function hashedLabelOf(token: string): string | undefined {
   return label;
 }
 
-/** Returns the one label that a cluster answers to, if it has any. */
+/** Returns the label under which a cluster is published, if it has one. */
 export function dnsLabelOf({
   token,
   isTokenLabel,

@@ -51,8 +51,9 @@ export function isHashedLabel(label: string): boolean {
 }
 
 /**
- * Returns LABEL for the custom token `discovery/LABEL`. A hash would not protect a name that can be guessed. The token has
- * no label if LABEL contains upper case or looks generated, because it could then take another token's name.
+ * Returns LABEL for the custom token `discovery/LABEL`. The label is not hashed, because a hash would not protect a
+ * name that can be guessed. The token has no label if LABEL contains upper case or looks generated, because it could
+ * then take another token's name.
  */
 export function customLabelOf(token: Token): string | undefined {
   const label = token.startsWith(CUSTOM_FOLDER) ? token.slice(CUSTOM_FOLDER.length) : "";
@@ -60,7 +61,7 @@ export function customLabelOf(token: Token): string | undefined {
   return isHostLabel(label) && label === label.toLowerCase() && !isReserved ? label : undefined;
 }
 
-/** Returns the only token that may have a lower-case label that is not a hash. */
+/** For a lower-case label that is not a hash, returns the only token that can have this label. */
 export function tokenOfPlainLabel(label: string): Token | undefined {
   if (isMintedToken(label)) return label;
   return isHostLabel(label) ? ((CUSTOM_FOLDER + label) as Token) : undefined;

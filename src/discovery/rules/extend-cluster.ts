@@ -6,7 +6,10 @@ import { refuse } from "./refusal.ts";
 /** Ten years. A longer lifetime is assumed to be a mistake. */
 export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 
-/** Uses no index. @throws RefusedError bad_extension. */
+/**
+ * Postpones a token's expiry by `byMs`. Uses no index.
+ * @throws RefusedError bad_extension.
+ */
 export function extendCluster(
   cluster: Cluster,
   byMs: number,

@@ -1,6 +1,12 @@
-/** Recognises secrets that a person has made up. It cannot prove that a key is random, so it only looks for plain cases. Pure. */
+/**
+ * Recognises secrets that a person has made up. It cannot prove that a key is random, so it only looks for obvious
+ * cases. Pure.
+ */
 
-/** A random key of 32 hex digits has about 29 such characters, and `0123456789abcdef0123456789abcdef` has 5. */
+/**
+ * A key needs at least this many unpredictable characters. A random key of 32 hex digits has about 29, and
+ * `0123456789abcdef0123456789abcdef` has 5.
+ */
 const SURPRISES_MIN = 12;
 /** A part of a name such as `production-etcd1-cluster-2026`. */
 const WORD = /^(?:[a-z]{1,16}\d?|\d{1,8})$/;
@@ -10,7 +16,7 @@ export function isGuessable(key: string): boolean {
   return isMadeOfWords(key) || countSurprises(key.replaceAll(/[^a-z\d]/gi, "")) < SURPRISES_MIN;
 }
 
-/** A UUID can have the same form, but has no letter after `f`. */
+/** A UUID can also look like a list of words, so a letter after `f` is required. */
 function isMadeOfWords(key: string): boolean {
   const parts = key.split(/[_.:/-]+/);
   return parts.length >= WORDS_MIN && parts.every((part) => WORD.test(part)) && /[g-z]/.test(key);

@@ -1,6 +1,7 @@
 /**
  * The rules for `Idempotency-Key` (draft-ietf-httpapi-idempotency-key-header). The registry maps the key's hash to a
- * random token. A token derived from the key would come back after its end, and old machines would found a second cluster.
+ * random token. If the token were derived from the key, it could be created again after it has expired or been deleted,
+ * and old machines would then bootstrap a second cluster.
  */
 import { hash } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
@@ -15,12 +16,16 @@ export interface Idempotency {
   readonly hashes: Pick<Cluster, "idempotencyHash" | "parametersHash">;
   /** A repeated request must return the same owner key, which is never stored. */
   readonly ownerKey: string;
-  /** Such a key creates no token. It still finds one that an earlier version created, so that a script keeps its URL. */
+  /**
+   * A guessable key cannot create a token. It still finds a token that an earlier version created, so that existing
+   * scripts keep their URLs.
+   */
   readonly isGuessable: boolean;
 }
 
 /**
- * Stored tokens depend on these hashes, so they must never change.
+ * Derives the hashes and the owner key from a request's key. Stored tokens depend on these hashes, so the derivation
+ * must never change.
  * @param header The key, bare or in the draft's double quotes.
  * @param keyName The name of the client's `--new-key`. Each name has its own idempotency keys.
  * @throws RefusedError bad_parameter, whose message does not quote the key.

@@ -7,7 +7,7 @@ import { refuse } from "./refusal.ts";
 
 /** The longest accepted value, in characters. It fits MEMBER_URLS_MAX long host names. */
 export const VALUE_LENGTH_MAX = 8192;
-/** The most peer URLs accepted for one member. Members usually have one or two. */
+/** The maximum number of peer URLs for one member. Members usually have one or two. */
 export const MEMBER_URLS_MAX = 16;
 /** The longest accepted name, in characters. Any host name fits. */
 export const NAME_LENGTH_MAX = 255;

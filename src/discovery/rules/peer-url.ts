@@ -79,7 +79,7 @@ export function knownPeerUrls(texts: readonly string[]): readonly PeerUrl[] {
   return urls;
 }
 
-/** The inverse of `knownPeerUrls`, which then does not parse these URLs again. */
+/** The inverse of `parseKnownUrls`. It also fills that function's cache, so that these URLs are not parsed again. */
 export function textsOf(urls: readonly PeerUrl[]): readonly string[] {
   const texts = urls.map(({ text }) => text);
   parsedUrls.set(texts, urls);
@@ -113,7 +113,7 @@ interface Host {
 }
 
 function readPlainHost(text: string): Host | undefined {
-  // For a host name, ipaddr.js builds an error with a stack trace, which is slow.
+  // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
   if (/^[\d.]+$/.test(text) && ipaddr.IPv4.isValidFourPartDecimal(text)) {
     const address = ipaddr.IPv4.parse(text);
     // Go rejects "010.0.0.1", because parsers disagree on whether it is octal.

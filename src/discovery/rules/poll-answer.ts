@@ -11,6 +11,7 @@ export type PollAnswer =
   | { readonly type: "none" };
 
 /**
+ * Looks for the first event that a poll is waiting for.
  * @param id The member to wait for. Undefined waits for any member.
  * @param waitIndex The first index that the client has not seen.
  */

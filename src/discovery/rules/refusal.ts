@@ -2,7 +2,7 @@
 import type { RefusalCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, RefusedError } from "#lib/errors.ts";
 
-/** A temporary refusal. The client may repeat the request later. */
+/** A temporary rejection. The client may repeat the request later. */
 export class RetryLaterError extends RefusedError {
   readonly retryAfterSeconds: number;
 
@@ -12,7 +12,10 @@ export class RetryLaterError extends RefusedError {
   }
 }
 
-/** A refusal that only a new token can fix. The HTTP and gRPC layers know the service's URL, and add the command. */
+/**
+ * The token is unknown, expired or deleted. The HTTP and gRPC layers know the service's URL, so they add the command
+ * that creates a new token.
+ */
 export class TokenGoneError extends RefusedError {
   messageWithAdvice(baseUrl: string, isSigned = false): string {
     if (!isSigned) return `${this.message}; get a new one: ${newTokenCommand(baseUrl)}`;

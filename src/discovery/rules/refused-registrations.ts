@@ -5,7 +5,7 @@ import { type Cluster, hasRegistered, type RefusedRegistration, votersOf } from 
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";
 
-/** Refusals kept for one token. A further refusal replaces the oldest. */
+/** The number of refusals that a token keeps. A further refusal replaces the oldest. */
 const PER_TOKEN_MAX = 10;
 /** Longer reasons are cut and lose their advice, because a reason can quote the request. */
 const REASON_LENGTH_MAX = 1000;
@@ -14,7 +14,10 @@ const REPEAT_INTERVAL_MS = 60_000;
 
 type Refusals = readonly RefusedRegistration[];
 
-/** Shortens the name and the reason, and replaces their control characters. @param time Milliseconds since 1970. */
+/**
+ * Builds the record of a refusal. It shortens the name and the reason, and replaces their control characters.
+ * @param time Milliseconds since 1970.
+ */
 export function refusedRegistration(
   { value, from }: RegisterRequest,
   { code, problem, advice, message }: RefusedError,
@@ -31,12 +34,15 @@ export function refusedRegistration(
   };
 }
 
-/** Returns the text that the member got. */
+/** Returns the error message that the member received. */
 export function formatRefusal({ reason, advice }: RefusedRegistration): string {
   return formatProblem({ problem: reason, advice });
 }
 
-/** A repeated refusal replaces its earlier copy. Returns the list itself if there is nothing to store. */
+/**
+ * Adds a refusal to the list. A repeated refusal replaces its earlier copy. Returns the list itself if there is nothing
+ * to store.
+ */
 export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refusals {
   const own = list.filter((other) => isSameMember(other, refusal));
   const copy = own.find(({ reason }) => reason === refusal.reason);
@@ -64,7 +70,7 @@ function isSameMember(a: RefusedRegistration, b: RefusedRegistration): boolean {
   return a.name === b.name && a.address === b.address;
 }
 
-/** Rejected input has passed no validation, and tools print it to terminals. */
+/** Replaces control characters, because rejected input has not been validated, and tools print it to terminals. */
 function sanitized(text: string, lengthMax: number): string {
   return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
 }

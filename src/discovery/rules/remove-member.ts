@@ -4,7 +4,7 @@ import type { Moment } from "./cluster-rules.ts";
 import { describeMember } from "./conflicts.ts";
 import { refuse } from "./refusal.ts";
 
-/** The most member deletions that a token records. Further deletions fail with too_many_removals. */
+/** The maximum number of member deletions that a token records. Further deletions fail with too_many_removals. */
 export const REMOVALS_MAX = 1000;
 
 /**

@@ -12,11 +12,14 @@ export interface Declaration {
 export interface Caller {
   readonly from: string;
   readonly keyName?: string | undefined;
-  /** Throws unless the client may change this cluster. It runs inside the decision, as a custom token can change owners. */
+  /**
+   * Throws unless the client may change this cluster. It runs inside the decision, because a custom token can be
+   * created again by a different owner.
+   */
   readonly authorize?: (cluster: Cluster) => void;
 }
 
-/** The origin of a new token, whether minted or custom. */
+/** Who creates a new token, minted or custom, and how it is labelled. */
 export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
   readonly caller?: Caller;
 }
@@ -57,7 +60,7 @@ export interface TokenQuery {
   readonly state?: ClusterState | undefined;
   /** A result of `tokenHash`. */
   readonly hash?: string | undefined;
-  /** Selects the tokens with a refusal that still matters. */
+  /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */
   readonly refused?: boolean | undefined;
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
@@ -65,7 +68,7 @@ export interface TokenQuery {
   readonly words?: readonly string[] | undefined;
   /** Only SQLite keeps its tokens by age. etcd ignores this, and uses the order of its keys. */
   readonly isNewestFirst?: boolean | undefined;
-  /** The most tokens in one page. A page may have fewer although more tokens match. */
+  /** The maximum number of tokens in one page. A page may have fewer even if more tokens match. */
   readonly limit: number;
   /** The `next` of the previous step. */
   readonly cursor?: string | undefined;
@@ -78,6 +81,9 @@ export interface SignedRequest {
   /** The value of `--public-url`. */
   readonly publicUrl?: string | undefined;
   readonly from: string;
-  /** Throws unless the client may create tokens. Only the decision knows whether the message does. */
+  /**
+   * Throws unless the client may create tokens. It is a callback because only the decision knows whether the message
+   * creates its token.
+   */
   readonly creator: () => Caller;
 }

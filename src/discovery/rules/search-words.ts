@@ -4,12 +4,18 @@ import { tokenHash } from "./token-hash.ts";
 
 const FIELD = /^(?:label|key|domain|from):./;
 
-/** A word such as `key:team-a` gets a space on each side, so that it only matches a whole field. */
+/**
+ * Splits a search into words. A word such as `key:team-a` gets a space on each side, so that it only matches a whole
+ * field.
+ */
 export function parseSearch(search: string): readonly string[] {
   return (search.toLowerCase().match(/\S+/g) ?? []).map((word) => (FIELD.test(word) ? ` ${word} ` : word));
 }
 
-/** sqlite-search.ts builds the same text in SQL. @param words A result of `parseSearch`. */
+/**
+ * Whether a cluster matches all words. sqlite-search.ts builds the same text in SQL.
+ * @param words A result of `parseSearch`.
+ */
 export function hasWords(
   { token, label, createdBy, domain, createdFrom }: Cluster,
   words: readonly string[],

@@ -8,10 +8,12 @@ import { isMintedToken } from "./domain-name.ts";
 import { isSignedToken } from "./signed/signed-only.ts";
 
 const CUSTOM_FOLDER = "_etcd/registry/";
-/** v3 rejects every signed token, whether or not it exists. */
+/**
+ * A placeholder for a signed token. Any value works, because v3 rejects every signed token, whether or not it exists.
+ */
 const ANY_SIGNED_TOKEN = "0".repeat(48);
 
-/** @param name The value of `--discovery-token`, without redundant slashes. */
+/** Returns the token for a value of `--discovery-token`, which must have no redundant slashes. */
 export function tokenOfV3Name(name: string): Token {
   // A join URL counts as a signed token, so that no error repeats the secret and no custom token can take its place.
   const signed = hasJoinSecret(name) ? ANY_SIGNED_TOKEN : name.replace(/^https?:.*\//, "");
@@ -19,7 +21,7 @@ export function tokenOfV3Name(name: string): Token {
   return isMintedToken(name) ? name : ((CUSTOM_FOLDER + name) as Token);
 }
 
-/** @returns undefined for a custom token that v3 clients cannot address. */
+/** Returns the value of `--discovery-token`, or undefined for a custom token that v3 clients cannot address. */
 export function v3NameOf(token: Token): string | undefined {
   const text: string = token;
   if (isMintedToken(text)) return text;

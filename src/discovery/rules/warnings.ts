@@ -14,7 +14,7 @@ import { reportOf } from "./signed/stored-messages.ts";
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
 
-/** A cluster is immutable, and every page, status and repeated registration needs its warnings. */
+/** Cached, because a cluster is immutable, and every page, status and repeated registration needs its warnings. */
 const cache = new WeakMap<Cluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
@@ -122,8 +122,8 @@ function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const addresses = https.filter(({ urls }) =>
     urls.some((url) => url.scheme === "https" && url.reach !== "name" && url.host !== "localhost"),
   );
-  // The service never sees the certificates, so this is only a reminder while members are still being set up. Otherwise
-  // a healthy cluster could never get rid of it. Derived certificates always contain the addresses.
+  // The service never sees the certificates, so this is only a reminder. It is shown only while the cluster is forming,
+  // because a healthy cluster could otherwise never get rid of it. Derived certificates always contain the addresses.
   const isForming = !isSealed(cluster) && !isFollowed(cluster);
   if (addresses.length > 0 && isForming && !listProtection(cluster, "peer").has("derived"))
     warnings.push(
@@ -137,7 +137,9 @@ function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   return warnings;
 }
 
-/** The end of the one warning that a page on loopback leaves out. */
+/**
+ * The end of the warning about loopback addresses. A local service's pages use it to recognise and hide that warning.
+ */
 export const ONE_MACHINE_ONLY = "this works only while the whole cluster is on one machine";
 
 function addressWarnings(voters: readonly Voter[]): string[] {

@@ -1,6 +1,6 @@
 /**
- * Adds the growth of this front end's counters to the registry. Requests only increase plain numbers, and a front end
- * whose numbers have not changed writes nothing.
+ * Periodically adds this front end's new counts to the activity records in the registry. Requests only increment
+ * counters in memory, and a front end whose counters have not changed writes nothing.
  */
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
@@ -26,7 +26,7 @@ import type { StorageState } from "./storage-limit.ts";
 
 /** Every front end stores the time twice a minute. A longer pause than this is an outage. */
 const PAUSE_MS_MAX = 90_000;
-/** A smaller change in the use of the storage limit is not worth a write of its own. */
+/** A change in storage use below this fraction of the limit does not cause a write by itself. */
 const STORAGE_SHARE_MIN = 0.005;
 const UPTIME = "uptime";
 
@@ -43,7 +43,7 @@ export class ActivityRecorder {
   #sampledBytes = Number.NEGATIVE_INFINITY;
   #aliveAt = 0;
   #isClosed = false;
-  /** Reads and writes take turns, or a read could count an addition both as stored and as unsaved. */
+  /** Reads and writes run one at a time. Otherwise a read could count an addition twice, as stored and as unsaved. */
   #queue: Promise<unknown> = Promise.resolve();
 
   /** @param now Returns the system's time in milliseconds since 1970. */
@@ -55,14 +55,20 @@ export class ActivityRecorder {
     this.#unsavedUptime = { since: now(), outages: [] };
   }
 
-  /** @param source Returns totals since the start of this process. */
+  /**
+   * Adds a source of counters.
+   * @param source Returns totals since the start of this process.
+   */
   include(source: () => Counts): void {
     this.#sources.push(source);
   }
 
-  /** Call this after storing the time. @param previous The time that any front end stored before. */
+  /**
+   * Records an outage if the previous heartbeat is too old. Call this after storing the time.
+   * @param previous The time that any front end stored before.
+   */
   async alive(previous: number | undefined): Promise<void> {
-    // This front end's own last write also counts, because the clock of another may be behind.
+    // This front end's own last write also counts, because another front end's clock may be behind.
     const from = Math.max(previous ?? Number.POSITIVE_INFINITY, this.#aliveAt);
     const now = this.#now();
     this.#aliveAt = now;
@@ -71,7 +77,7 @@ export class ActivityRecorder {
     await this.save();
   }
 
-  /** Never rejects. After a failure, the next call stores the rest. */
+  /** Stores the unsaved counts. Never rejects. After a failure, the next call stores the rest. */
   save(): Promise<void> {
     return this.#inTurn(async () => {
       if (this.#isClosed) return;
@@ -119,7 +125,7 @@ export class ActivityRecorder {
       });
       this.#unsaved.delete(name);
     } catch (error) {
-      // A write without a response may have been applied, so repeating it could count everything twice.
+      // A write whose response was lost may have been applied, so drop the counts rather than risk adding them twice.
       if (wasSent && isOutage(error)) this.#unsaved.delete(name);
       throw error;
     }

@@ -6,7 +6,7 @@ import type { Rules } from "../rules/cluster-rules.ts";
 import type { StorageOptions } from "./storage-limit.ts";
 
 export interface DiscoveryOptions extends StorageOptions {
-  /** The service closes it, also if it cannot start. */
+  /** The service takes ownership of the registry and closes it, even if the service fails to start. */
   readonly registry: Registry;
   /** Milliseconds since 1970. Default: the system's clock. */
   readonly now?: () => number;

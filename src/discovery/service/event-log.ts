@@ -1,4 +1,7 @@
-/** Logs the life of each token, one line for each event. The front end that made a change logs it once it is durable. */
+/**
+ * Logs the lifecycle of each token, with one line per event. The front end that made a change logs it once it is
+ * durable.
+ */
 
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
@@ -51,13 +54,16 @@ export interface TokenChange extends Pick<Outcome, "plan"> {
   readonly ended: Cluster | undefined;
 }
 
-/** Lines for each kind of refusal. Anybody can cause refusals, so further ones only count as `skipped` in the next line. */
+/**
+ * The maximum number of log lines per second for each kind of refusal, because anybody can cause refusals. Further
+ * refusals are only counted, and appear as `skipped` in the next line.
+ */
 const REFUSALS_PER_SECOND_MAX = 100;
 /** Longer text is cut, because a reason can quote a whole request. */
 const TEXT_LENGTH_MAX = 1000;
 
 export class EventLog {
-  /** The events since the start. */
+  /** The number of events of each kind since the start. */
   readonly counts: Counts = {};
   readonly #logger: Logger;
   readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
@@ -96,7 +102,7 @@ export class EventLog {
     this.counts[name] = (this.counts[name] ?? 0) + 1;
   }
 
-  /** A repeated registration is no event, but the first contact of a declared member is. */
+  /** Logs a new member, or the first contact of a declared member. A repeated registration is not logged. */
   registered({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
     if (!isFirstContact) return;
     const { name, id, protocol, from } = member;
@@ -116,7 +122,7 @@ export class EventLog {
     this.write("token expired", cluster, undefined, progressOf(cluster));
   }
 
-  /** Logs a deletion that no request of the token's own clients has caused. */
+  /** Logs an eviction or a purge, which the token's own clients did not ask for. */
   ended(event: "token evicted" | "token deleted", cluster: Cluster, caller?: Caller): void {
     this.write(event, cluster, caller, { ...progressOf(cluster), "created-from": cluster.createdFrom });
   }
@@ -177,7 +183,10 @@ function progressOf({ members, size }: Cluster): LogFields {
   return { registered: members.length, size };
 }
 
-/** A reason can quote discovery URLs in any spelling, and peer URLs that contain the token's DNS name. */
+/**
+ * Hides tokens in a text. A reason can quote discovery URLs in any spelling, and peer URLs that contain the token's DNS
+ * name.
+ */
 function withoutTokens(text: string, subject: Subject | undefined): string {
   const hidden = text.replaceAll(/(:\/\/[^\s/"]*\/)[^\s",;]+/g, "$1…").replaceAll(/[0-9a-f]{32,}/gi, "TOKEN");
   const name = subject?.token.slice(subject.token.lastIndexOf("/") + 1) ?? "";

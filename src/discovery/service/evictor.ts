@@ -1,6 +1,7 @@
 /**
- * Frees storage before tokens expire: by itself when room is short (../rules/storage/eviction.ts), and in bulk for an operator
- * (../rules/storage/purge.ts). Both read the registry a page at a time, so that requests are not delayed.
+ * Frees storage before tokens expire: automatically when the registry is short of space (../rules/storage/eviction.ts),
+ * and in bulk at an operator's request (../rules/storage/purge.ts). Both read the registry a page at a time, so that
+ * requests are not delayed.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -25,7 +26,10 @@ import { eachCharge } from "../rules/storage/stored-size.ts";
 import type { EventLog } from "./event-log.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 
-/** The check reads a few sums. It is frequent because a flood can use up a small registry's headroom in a second. */
+/**
+ * How often to check for a shortage. The check only reads a few sums, and a flood can use up a small registry's
+ * headroom in a second.
+ */
 const CHECK_INTERVAL_MS = 250;
 /** The pause after a round, as a multiple of its duration. Eviction thus takes at most a fifth of the time. */
 const PAUSE_FACTOR = 4;
@@ -41,7 +45,7 @@ export interface EvictorOptions {
   readonly now: () => number;
   /** Without this, only a call of `evict` starts a round. */
   readonly isAutomatic: boolean;
-  /** Drops the tombstones whose time is up. */
+  /** Drops the tombstones that are due. */
   readonly collectExpired: () => Promise<void>;
 }
 
@@ -60,7 +64,10 @@ export class Evictor {
     if (options.isAutomatic) this.#checkAfter(CHECK_INTERVAL_MS);
   }
 
-  /** Starts a round if room is short, or joins the running one. Never rejects, since the next round retries any failure. */
+  /**
+   * Starts a round if space is short, or joins the running round. Never rejects, since the next round retries any
+   * failure.
+   */
   evict(): Promise<void> {
     this.#running ??= this.#evict().finally(() => {
       this.#running = undefined;
@@ -77,7 +84,7 @@ export class Evictor {
 
   /**
    * Deletes the matches in the next part of the registry, and leaves no tombstones.
-   * @param caller Without one, this only counts what it would delete.
+   * @param caller If undefined, this is a dry run that only counts what it would delete.
    * @throws RefusedError bad_parameter, bad_cursor.
    */
   async purge(query: PurgeQuery, cursor: string | undefined, caller?: Caller): Promise<PurgeResult> {
@@ -95,7 +102,7 @@ export class Evictor {
     const isChosen = (state: Cluster | Tombstone): boolean => judgePurge(state, query, now()) === "deleted";
     let next = cursor;
     for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
-      // Outside a lane, several purges would each read a page in every turn of the event loop.
+      // Wait for a turn in the lane. Otherwise several purges would each read a page in every turn of the event loop.
       await ownLane.nextTurn();
       const page = await registry.scan(next);
       for (const state of page.states) if (judgePurge(state, query, now()) === "kept") count(state, true);
@@ -174,9 +181,10 @@ export class Evictor {
   }
 
   /**
-   * @param isStillChosen Runs inside the compare-and-swap, because a member may have registered since the page was read.
+   * Deletes the chosen tokens and tombstones of a page, and returns those that were deleted.
+   * @param isStillChosen Runs inside the compare-and-swap, because a member may have registered since the page was
+   * read.
    * @param keptMs The lifetime of the new tombstones.
-   * @returns the states that were deleted.
    */
   async #delete(
     page: StatePage,

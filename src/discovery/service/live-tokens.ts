@@ -43,12 +43,12 @@ export class LiveTokens {
     return this.registry.index;
   }
 
-  /** The index for responses that have read no token. Every future event of every token has a higher one. */
+  /** The index for responses that have not read a token. Every future event of every token has a higher index. */
   get baseIndex(): number {
     return this.registry.baseIndex;
   }
 
-  /** Returns the time by which expiry is judged, in milliseconds since 1970. */
+  /** Returns the time against which expiry is checked, in milliseconds since 1970. */
   now(): number {
     return this.clock.read().earliest;
   }
@@ -70,7 +70,10 @@ export class LiveTokens {
     return cluster !== undefined && dnsLabelOf(cluster) === lower ? cluster : undefined;
   }
 
-  /** @param domain Lower case, without a trailing dot. */
+  /**
+   * Finds the cluster that owns a domain.
+   * @param domain Lower case, without a trailing dot.
+   */
   async findByDomain(domain: string): Promise<Cluster | undefined> {
     return this.findLive(await this.registry.ownerOf(domain));
   }
@@ -86,7 +89,7 @@ export class LiveTokens {
     try {
       for await (const cluster of this.registry.all()) if (!isExpired(cluster, now)) yield cluster;
     } catch (error) {
-      // A long reading may outlast the registry.
+      // The registry may have been closed during a long iteration. Report that as a shutdown.
       this.refuseWhenClosing();
       throw error;
     }
@@ -121,7 +124,10 @@ export class LiveTokens {
     return this.registry.listeners.add(listener, sync);
   }
 
-  /** @throws EnvironmentError if this front end cannot give current answers, so that traffic should go to another. */
+  /**
+   * Checks that this front end is ready for traffic.
+   * @throws EnvironmentError if it cannot return current data, so that traffic should go to another front end.
+   */
   checkReady(): void {
     this.refuseWhenClosing();
     this.registry.checkReady();
@@ -132,7 +138,7 @@ export class LiveTokens {
     return this.registry.stats();
   }
 
-  /** The result may lack the latest changes of other front ends. */
+  /** Finds a live cluster, using the cache. The result may lack the latest changes of other front ends. */
   protected async findLive(token: Token | undefined): Promise<Cluster | undefined> {
     const found = token === undefined ? undefined : await this.find(token, "watched");
     return found?.type === "live" ? found.cluster : undefined;

@@ -5,7 +5,10 @@ import type { Logger } from "#lib/log/logger.ts";
 import { throttledLog } from "#lib/log/throttled-log.ts";
 import { isOutage } from "../registry/store.ts";
 
-/** A full disk fails every request, and the log may be on that disk, so each logger writes one line a second. */
+/**
+ * Each logger writes at most one line a second, because a full disk fails every request, and the log may be on that
+ * disk.
+ */
 const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
 
 /** @param request A description of the request. It must not contain a token. */

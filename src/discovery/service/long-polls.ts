@@ -1,4 +1,6 @@
-/** The open long polls. Each ends when a change answers it, it times out, its token expires or its client disconnects. */
+/**
+ * The open long polls. A poll ends when its event arrives, it times out, its token expires or its client disconnects.
+ */
 import { timerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
@@ -32,7 +34,7 @@ export type WaitOutcome =
 interface LongPoll extends WaitRequest {
   /** The index at which the token was read. */
   readonly index: number;
-  /** Without an outcome, the poll ends quietly. */
+  /** Ends the poll. The default outcome is `quiet`. */
   readonly end: (outcome?: WaitOutcome) => void;
 }
 
@@ -66,7 +68,7 @@ export class LongPolls {
     return this.#open(found.cluster, pinned, index);
   }
 
-  /** Ends all polls quietly, including later ones. */
+  /** Ends all polls with the outcome `quiet`. Later polls end at once. */
   close(): void {
     this.#isClosed = true;
     for (const poll of this.#polls.all()) poll.end();
@@ -96,7 +98,8 @@ export class LongPolls {
 
   #wake({ token, after }: ClusterChange, index: number): void {
     for (const poll of this.#polls.of(token)) {
-      // The read included its own index, which a new life of a token can share with the end of the previous one.
+      // Skip a change that the poll's read already included. A token that was created again can have the same index as
+      // the deletion of its predecessor.
       if (index <= poll.index) continue;
       const outcome = after === undefined ? ({ type: "gone" } as const) : answerOf(after, poll, index);
       if (outcome !== undefined) poll.end(outcome);
@@ -107,7 +110,7 @@ export class LongPolls {
     const found = await this.#tokens.find(poll.token);
     const { index } = found;
     if (found.type !== "live") return poll.end({ type: "gone" });
-    // The client has counted members that were lost in a restore, or that belong to an earlier life of the token.
+    // The client has seen members that were lost in a restore, or that registered before the token was created again.
     if (index < poll.index || found.cluster.createdIndex > poll.index) return poll.end({ type: "stale" });
     const outcome = answerOf(found.cluster, poll, index);
     if (outcome !== undefined) poll.end(outcome);

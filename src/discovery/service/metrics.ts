@@ -17,7 +17,7 @@ const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DEL
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 
-/** Every request is counted, so these are plain numbers. The library would resolve the labels each time. */
+/** Every request is counted, so these are plain numbers. prom-client would look up the labels on each increment. */
 interface Endpoint {
   /** The number of responses by method and status. */
   readonly responses: Map<string, Map<number, number>>;

@@ -1,4 +1,4 @@
-/** The status of each refusal in both protocols: the name of a v2 error (http/v2-error.ts), and a gRPC code. Pure. */
+/** The status of each rejection in both protocols: the name of a v2 error (http/v2-error.ts), and a gRPC code. Pure. */
 import type { ErrorCode, RefusalCode } from "#lib/error-codes.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 
@@ -45,6 +45,6 @@ const STATUSES = {
   bad_extension: ["invalidField", Code.invalidArgument],
 } as const satisfies Record<RefusalCode, readonly [string, Code]>;
 
-/** The codes that the rules do not define have no row. */
+/** Error codes that the rules do not define have no entry. */
 export const REFUSAL_STATUSES: Readonly<Partial<Record<ErrorCode, (typeof STATUSES)[RefusalCode]>>> =
   STATUSES;

@@ -1,6 +1,7 @@
 /**
- * Stores refused registrations in their tokens. Anybody with a token can cause them, and etcd rewrites the whole token for
- * each, so the writes have a budget. Beyond it, tokens take turns, and the refusals of one token share a write.
+ * Stores refused registrations in their tokens. Anybody with a token can cause refusals, and etcd rewrites the whole
+ * token for each one, so the writes have a budget in bytes per second. When it is used up, tokens wait in a queue, and
+ * the waiting refusals of one token share a write.
  */
 
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
@@ -15,12 +16,15 @@ const BYTES_PER_SECOND = 32 * 1024;
 const BURST_BYTES = 1024 * 1024;
 /** The cost of the smallest write, which is one page on disk. */
 const WRITE_BYTES_MIN = 4096;
-/** Tokens that wait for the budget, about 10 MB at most. The refusals of further tokens are only logged. */
+/**
+ * The maximum number of tokens that wait for the budget, about 10 MB at most. The refusals of further tokens are only
+ * logged.
+ */
 const WAITING_MAX = 400;
 const RETRY_MS = 1000;
 
 interface Unwritten {
-  /** Identifies one life of a custom token. */
+  /** Distinguishes a custom token from an earlier or later token with the same name. */
   readonly createdIndex: number;
   readonly refusals: readonly RefusedRegistration[];
   readonly bytes: number;
@@ -41,7 +45,7 @@ export class RefusalWriter {
     this.#monotonicNow = monotonicNow;
   }
 
-  /** Resolves when the refusal is stored or has to wait. Never rejects. */
+  /** Resolves when the refusal is stored or queued. Never rejects. */
   async add(cluster: Cluster, refusal: RefusedRegistration): Promise<void> {
     const { token, createdIndex, refusals: stored = [] } = cluster;
     const earlier = this.#waiting.get(token);
@@ -50,7 +54,7 @@ export class RefusalWriter {
       (this.#waiting.size >= WAITING_MAX || withRefusal(stored, refusal) === stored)
     )
       return;
-    // A substring keeps the whole request in memory. Its clone does not.
+    // Clone the refusal, because its substrings would keep the whole request in memory.
     const refusals = withRefusal(
       earlier?.createdIndex === createdIndex ? earlier.refusals : [],
       structuredClone(refusal),
@@ -60,7 +64,7 @@ export class RefusalWriter {
     try {
       bill.pay(cluster, { ...cluster, refusals: withRefusal(stored, refusal) });
     } catch {
-      // The log has the refusal.
+      // The storage limit leaves no room for the refusal, but it has been logged.
       return;
     } finally {
       bill.close();
@@ -98,7 +102,8 @@ export class RefusalWriter {
         return { result: undefined, states: all === stored.refusals ? [] : [{ ...stored, refusals: all }] };
       });
     } catch {
-      // The member must get its own reason, not the store's. The log has the refusal.
+      // Ignore the error, so that the member gets the reason for its refusal instead of the store's error. The refusal
+      // has been logged.
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The discovery service, which connects the rules (../rules) to a registry (../registry). It is the same for every store.
- * Every result, even a refusal, waits until the state it was based on is durable.
+ * The discovery service, which connects the rules (../rules) to a registry (../registry). It is the same for every
+ * store. Every result, even a rejection, waits until the state it was based on is durable.
  */
 
 import { customAlphabet } from "nanoid";
@@ -148,7 +148,7 @@ export class Discovery extends LiveTokens {
     return this.#polls.size;
   }
 
-  /** Stores the trusted time, and records an outage if the previous time is long past. Never rejects. */
+  /** Stores the trusted time, and records an outage if the previous time was stored too long ago. Never rejects. */
   async saveTime(): Promise<void> {
     try {
       await this.activity.alive(await this.registry.saveTime(this.clock.read().trusted, this.systemNow()));
@@ -159,7 +159,10 @@ export class Discovery extends LiveTokens {
 
   // ---- creating
 
-  /** Mints a token. @throws RefusedError like `createCluster` and `Bill.pay`, or domain_taken. */
+  /**
+   * Mints a token.
+   * @throws RefusedError like `createCluster` and `StorageReservation.charge`, or domain_taken.
+   */
   async create(request: CreateRequest): Promise<Cluster> {
     const bill = this.#storage.billFor(request.caller?.from);
     try {
@@ -172,7 +175,7 @@ export class Discovery extends LiveTokens {
       this.#events.created(cluster, request.caller);
       return cluster;
     } catch (error) {
-      // `createOnce` may still find the token, and logs the refusal otherwise.
+      // Leave the logging to `createOnce`, which may still find the token.
       if (request.idempotencyHash !== undefined) throw error;
       return this.#events.rethrow("token refused", undefined, request.caller, error);
     } finally {
@@ -207,7 +210,10 @@ export class Discovery extends LiveTokens {
     }
   }
 
-  /** Repeating the call succeeds only with the same size. @throws RefusedError like `createCustomCluster`. */
+  /**
+   * Creates a custom token. Repeating the call succeeds only with the same size.
+   * @throws RefusedError like `createCustomCluster`.
+   */
   async createCustom(
     token: Token,
     size: number,
@@ -222,11 +228,14 @@ export class Discovery extends LiveTokens {
 
   // ---- members
 
-  /** @throws RefusedError like `registerMember`, `refuseGone` and `Bill.pay`. */
+  /**
+   * Registers a member.
+   * @throws RefusedError like `registerMember`, `rejectMissingToken` and `StorageReservation.charge`.
+   */
   async register(received: RegisterRequest): Promise<Registration> {
     this.refuseWhenClosing();
-    // The member stays in a cache, where a slice of the request's text would keep the whole request alive.
-    // For a few strings, JSON makes a cheaper copy than `structuredClone`.
+    // Copy the strings: the member stays in a cache, where a slice of the request's text would keep the whole request
+    // alive. For a few strings, JSON makes a cheaper copy than `structuredClone`.
     const { token, id, value, from, connection } = received;
     const copies = JSON.parse(JSON.stringify({ id, value, from, connection })) as Partial<RegisterRequest>;
     const request = { ...received, ...copies };
@@ -297,7 +306,8 @@ export class Discovery extends LiveTokens {
    */
   async accept(token: Token, request: SignedRequest): Promise<Updated<TokenChange>> {
     const { message, envelope, from } = request;
-    // `verifyMessage` has checked this too. Anybody can sign with a key of their own, so no single line may separate the tokens.
+    // `verifyMessage` has checked this too. Anybody can sign with a key of their own, so the isolation of tokens must
+    // not depend on a single check.
     if (message.token !== token || tokenOfKey(envelope.key) !== token)
       refuse("bad_signature", "the message belongs to another token", {
         advice: "sign it with this token's secret",
@@ -389,7 +399,8 @@ export class Discovery extends LiveTokens {
 
   /**
    * Stores a rule's outcome, charges the caller for it, and logs it.
-   * @param rule Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no effect.
+   * @param rule Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no side
+   * effects.
    */
   async #change<T extends Outcome>(
     token: Token,
@@ -417,7 +428,10 @@ export class Discovery extends LiveTokens {
   }
 }
 
-/** @throws RefusedError token_expired, token_retired, token_unknown, key_required. */
+/**
+ * Returns the live cluster, after checking that the caller may change it.
+ * @throws RefusedError token_expired, token_deleted, token_unknown, key_required.
+ */
 function mustBeLive(state: TokenState, caller?: Caller): Cluster {
   if (!isCluster(state)) return refuseGone(state);
   caller?.authorize?.(state);

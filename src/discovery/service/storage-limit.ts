@@ -1,7 +1,8 @@
 /**
- * Bounds the registry per token, per network and in total. docs/internals/registry.md explains the numbers.
+ * Limits the size of the registry per token, per network and in total. docs/internals/registry.md explains the numbers.
  *
- * A change that its token has paid for in advance needs no allowance, so no other client can cause its refusal.
+ * A change that the token's creator has prepaid does not count against any share, so other clients cannot get it
+ * rejected by using up the space.
  */
 
 import { LRUCache } from "lru-cache";
@@ -26,37 +27,54 @@ import {
 import { eachCharge, getPayer, placesOf, prepaidBytes, storedBytes } from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
-/** Only prepaid changes make a token larger. They fit in the rest of etcd's request limit of 1.5 MiB. */
+/**
+ * The maximum size of a token. Only prepaid changes can go beyond it, and they still fit in etcd's request limit of 1.5
+ * MiB.
+ */
 const TOKEN_BYTES_MAX = MIB;
 /** The default limit is half of the store's capacity, up to this size. */
 const DEFAULT_BYTES_MAX = 4096 * MIB;
 /** etcd's default quota, which is assumed for a store that does not report one. */
 const ASSUMED_CAPACITY = 2048 * MIB;
-/** The parts of the capacity at which new data stops, and then prepaid changes. The rest is for deletions. */
+/**
+ * The fractions of the capacity at which the service stops accepting new data, and then prepaid changes. The rest is
+ * kept for deletions.
+ */
 const NEW_DATA_UNTIL = 0.6;
 const PREPAID_UNTIL = 0.85;
-/** In a store with history, clients with a key can add new data up to this part of the capacity. */
+/** In a store with history, clients with a key can add new data up to this fraction of the capacity. */
 const KEYED_UNTIL = 0.8;
-/** Beyond NEW_DATA_UNTIL, a network's prepaid changes stop once its history takes this part of the capacity. */
+/**
+ * Beyond NEW_DATA_UNTIL, a network's prepaid changes are rejected once its history takes this fraction of the capacity.
+ */
 const HEAVY_HISTORY_PART = 1 / 512;
-/** They also stop for a token of this multiple of its prepaid size, because nobody is charged for rewriting the excess. */
+/**
+ * Beyond NEW_DATA_UNTIL, they are also rejected for a token that exceeds this multiple of its prepaid size, because
+ * nobody is charged for rewriting the excess.
+ */
 const HEAVY_TOKEN_FACTOR = 2;
-/** Nobody can prepay a write that is repeated forever, so its history is free, but only up to this part of the capacity. */
+/**
+ * Writes that repeat forever, such as reports, cannot be prepaid. Their history is free of charge until the store
+ * reaches this fraction of its capacity.
+ */
 const SPARE_ROOM_UNTIL = 0.4;
-/** A larger token always pays for its history. */
+/** A token above this size is always charged for its history. */
 const SPARE_VERSION_BYTES_MAX = 64 * 1024;
-/** Beyond this number, the network that was rejected longest ago loses its count. */
+/**
+ * The maximum number of networks whose rejections are counted. Beyond it, the least recently rejected network is
+ * forgotten.
+ */
 const REJECTED_NETWORKS_MAX = 1000;
 const RETRY_SECONDS = 60;
-/** A new token also pays for its tombstone, so that deleting it is never rejected. */
+/** Creating a token is also charged for writing its tombstone, so that a deletion is never rejected. */
 export const CREATION_WRITES = 2;
-/** A voting member also pays for recording that its response was sent, and then that it was lost. */
+/** A voting member is charged for two more writes: recording that its response was sent, and then that it was lost. */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
 export interface StorageOptions {
   /** `--storage-limit`, in bytes. Default: derived from the store. */
   readonly storageBytesMax?: number | undefined;
-  /** Leaves out the shares of networks, eviction and the prepaid space, so that only the measured size is limited. */
+  /** Disables the shares of networks, eviction and prepaid space, so that only the measured size is limited. */
   readonly trustsClients?: boolean;
 }
 
@@ -65,9 +83,9 @@ export interface StorageState {
   readonly limit: number;
   /** The bytes that new tokens can still use, including the part that needs a key. */
   readonly free: number;
-  /** The reason why every new token without a key is rejected, if that is so. */
+  /** Set if every new token without a key is currently rejected, and says why. */
   readonly problem: string | undefined;
-  /** The changes rejected since the start, by the bound that they reached. */
+  /** The number of changes rejected since the start, by the limit that they reached. */
   readonly refused: Readonly<Record<"network" | "total", number>>;
 }
 
@@ -80,26 +98,30 @@ export interface Cost {
   readonly usesSpareRoom?: boolean;
 }
 
-/** The charge for one request. */
+/** The storage that one request has reserved while its change is being written. */
 export interface Bill {
   /**
-   * Admits a change. A decision that runs again replaces its earlier charge.
+   * Checks a change against the limits, and reserves its space. If a decision runs again, the new charge replaces the
+   * earlier one.
    * @throws RetryLaterError share_used, storage_full; RefusedError too_many_members.
    */
   pay(before: Cluster | undefined, after: Cluster, cost?: Cost): void;
-  /** Call this when the change is stored or has failed. */
+  /** Releases the reservation. Call this when the change is stored or has failed. */
   readonly close: () => void;
 }
 
 interface Admission {
-  /** The bytes that the change adds in all. */
+  /** The total number of bytes that the change adds. */
   readonly bytes: number;
-  /** The part of them that is history, and the address that is charged for it. */
+  /** How many of those bytes are history, and the address that is charged for them. */
   readonly written: number;
   readonly writer: string;
 }
 
-/** @returns false if the registration succeeds without being stored. @throws like `Bill.pay`. */
+/**
+ * Charges for a registration. Returns false if the registration should succeed without being stored.
+ * @throws like `StorageReservation.charge`.
+ */
 export function payRegistration(bill: Bill, before: Cluster, plan: RegistrationPlan): boolean {
   try {
     const places = placesOf(before);
@@ -108,7 +130,8 @@ export function payRegistration(bill: Bill, before: Cluster, plan: RegistrationP
     return true;
   } catch (error) {
     if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
-    // A retry after a lost response must succeed. Unrecorded, it leaves the member one more retry.
+    // A retry after a lost response must succeed even if there is no room. It is not recorded, so the member can retry
+    // once more.
     return false;
   }
 }
@@ -132,7 +155,10 @@ export class StorageLimit {
     return { limit, free: Math.max(0, free), problem, refused: this.#refused };
   }
 
-  /** The bytes that eviction should free. It follows the charges, because etcd's own size falls only at a compaction. */
+  /**
+   * The bytes that eviction should free. This is based on the charges, because etcd's measured size only falls at a
+   * compaction.
+   */
   get shortage(): number {
     return this.#options.trustsClients === true ? 0 : getShortage(this.#room().room, this.#usage.total);
   }
@@ -142,7 +168,10 @@ export class StorageLimit {
     return getOrdinaryBytes(this.#room().room);
   }
 
-  /** Lists the networks that hold the most. Up to half of the places go to those with the most rejections. */
+  /**
+   * Lists the networks that hold the most. Up to half of the list is reserved for the networks with the most
+   * rejections.
+   */
   describe(networksMax: number): StorageUse {
     const rejections = new Map(this.#rejections.entries());
     const rejected = new Map<string, NetworkUse>();
@@ -180,7 +209,10 @@ export class StorageLimit {
     throw new EnvironmentError("registry_full", problem, { advice });
   }
 
-  /** @param from The client's address. A request of the service itself has none. */
+  /**
+   * Starts the reservation for one request.
+   * @param from The client's address. A request of the service itself has none.
+   */
   billFor(from = ""): Bill {
     let admitted: Admission | undefined;
     const release = (): void => {
@@ -218,7 +250,7 @@ export class StorageLimit {
         "too_many_members",
         `this token would take ${size} bytes, more than ${TOKEN_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
       );
-    // A member does not pay for rewriting the data that strangers have added to its token.
+    // A member is not charged for rewriting the data that other clients have added to its token.
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
     const version = isPrepaid ? Math.min(size, prepaidBytes(after)) : size;
     const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#room();
@@ -241,13 +273,15 @@ export class StorageLimit {
       const pinnedTotal = this.#usage.pinnedTotal + this.#pending.total + pinned;
       if (pinned > 0) this.#checkShare(address, pinned, getPinnedShare(room, pinnedTotal), true);
     }
-    // Otherwise a completed token would return its creator's whole share, while another network left the history.
+    // Prepaid history is charged to the token's creator. Otherwise a creator could complete its tokens from another
+    // network, and get its whole share back while their history still takes up space.
     return { bytes: total, written, writer: isPrepaid ? getPayer(after) || from : from };
   }
 
   /**
-   * A hostile client can leave several times the history that its token has prepaid. Once that endangers the store, it
-   * must stop, or the store would reach the ceiling at which everybody's prepaid changes are rejected.
+   * Whether to reject a token's prepaid change. A hostile client can leave several times the history that its token has
+   * prepaid. Once the store is nearly full, that client must be stopped, or the store would reach the ceiling at which
+   * everybody's prepaid changes are rejected.
    */
   #hasOverdrawn(cluster: Cluster, size: number): boolean {
     if (cluster.createdBy !== undefined || this.#options.trustsClients === true) return false;
@@ -274,9 +308,12 @@ export class StorageLimit {
   #room(): {
     readonly limit: number;
     readonly free: number;
-    /** The same for clients with a key. Strangers can exceed the limit with history, so that does not count here. */
+    /**
+     * Like `free`, for clients with a key. History does not count against the limit here, because clients without a key
+     * can exceed the limit with it.
+     */
     readonly keyedFree: number;
-    /** The last bytes of `free`, which need a key. */
+    /** The part of `free` that is reserved for clients with a key. */
     readonly reserve: number;
     /** The bytes that clients without a key could use in an empty registry. */
     readonly room: number;

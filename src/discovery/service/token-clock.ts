@@ -3,7 +3,7 @@ import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 const TOLERANCE_MS = 60_000;
-/** Tokens live for days, so a clock jump must last an hour before it can expire any. */
+/** A clock jump must last this long before it can expire any token. Tokens live for days, so the delay does no harm. */
 const JUMP_SETTLES_MS = 3_600_000;
 
 export function tokenClock(

@@ -57,7 +57,10 @@ export function keyNameOf(key: Uint8Array): V3KeyName | undefined {
   return token && { type: "member", token, id };
 }
 
-/** Returns undefined unless the range lies within one token, because a wider range would reveal other tokens. */
+/**
+ * Parses a key range. Returns undefined unless it lies within one token, because a wider range would reveal other
+ * tokens.
+ */
 export function tokenRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TokenRange | undefined {
   if (key.length > KEY_BYTES_MAX || rangeEnd.length > KEY_BYTES_MAX) return undefined;
   const range = keyRangeOf(key, rangeEnd);

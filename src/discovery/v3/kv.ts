@@ -111,7 +111,7 @@ export class RegistryKv {
     const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
     rateLimit.admit(from, access.isStrongCreator(key));
     const caller = access.creator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
-    // etcdctl could not show an owner key, so the token gets none.
+    // The token gets no owner key, because etcdctl has no way to display one.
     return discovery.createCustom(token, size, { caller });
   }
 

@@ -11,6 +11,7 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { keyValueOf, type Pair } from "./keys.ts";
 
 /**
+ * Builds the response to a RangeRequest.
  * @param pairs The pairs in the requested range, sorted by key.
  * @param header A header with the current revision.
  * @throws RpcError invalidSortOption, futureRevision.

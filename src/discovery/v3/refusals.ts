@@ -10,7 +10,9 @@ import { logFailure } from "../service/log-failure.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import { REFUSAL_STATUSES } from "../service/refusal-statuses.ts";
 
-/** Logs an error that is not a refusal, such as a full disk or a bug. */
+/**
+ * Converts any error to a gRPC status. An error that is not a rejection, such as a full disk or a bug, is also logged.
+ */
 export function rpcErrorOf({ logger, urls }: ProtocolServices, call: Call, error: unknown): RpcError {
   if (error instanceof TokenGoneError)
     return new RpcError(Code.notFound, error.messageWithAdvice(urls.baseOfCall(call)));

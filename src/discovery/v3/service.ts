@@ -53,7 +53,8 @@ export function v3Methods(services: ProtocolServices): Methods {
       unary(Auth.Authenticate.decodeRequest, Auth.Authenticate.encodeResponse, ({ password }) => {
         // A member that was configured with a user continues without authentication after this error.
         if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
-        // The client sends this back with each call. Checking it there needs no session, and obeys the rate limit.
+        // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
+        // and is subject to the rate limit.
         return { header: headerAt(services.discovery.baseIndex), token: password };
       }),
     ],

@@ -25,9 +25,9 @@ import { TokenWaiters } from "../service/token-waiters.ts";
 import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
-/** The most watches per stream. etcd's discovery client uses one. */
+/** The maximum number of watches per stream. etcd's discovery client uses one. */
 const PER_STREAM_MAX = 100;
-/** The most events per message. Each value can have 8 KiB. */
+/** The maximum number of events per message. Each value can have 8 KiB. */
 const EVENTS_MAX = 100;
 /** The interval of progress notifications, the same as in etcd. */
 const PROGRESS_MS = 600_000;
@@ -87,7 +87,7 @@ export class TokenWatchStream {
     // This error makes the client reconnect and resume without missing an event.
     this.#releaseSlot = polls.add(address, () => this.fail(RPC_ERRORS.stopped));
     if (this.#releaseSlot === undefined) {
-      // After any code but Unavailable, a waiting member repeats its watch in an endless loop.
+      // Use Unavailable, because after any other code a waiting member repeats its watch in an endless loop.
       const error = new RpcError(Code.unavailable, polls.describeLimit(address));
       setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
       return;
@@ -114,7 +114,10 @@ export class TokenWatchStream {
     this.#applyBackpressure();
   }
 
-  /** A client resumes after a header's revision. Tokens may count separately, so the whole stream has the lowest one. */
+  /**
+   * Returns the revision for a response header, after which a client would resume. Tokens may have separate indexes, so
+   * a response for the whole stream gets the lowest revision of its watches.
+   */
   revisionOf(watchId = NO_ID): number {
     const watch = this.#watches.get(watchId);
     const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
@@ -176,19 +179,22 @@ export class TokenWatchStream {
     this.#applyBackpressure();
   }
 
-  /** Every request gets a response, so no request is read while the client does not read. */
+  /** Every request causes a response, so stop reading requests while the client is not reading responses. */
   #applyBackpressure(): void {
     if (this.isReading && !this.#isCreating) this.#stream.resume();
     else this.#stream.pause();
   }
 
-  /** Whether a batch of events should be built now. After false, the watches catch up when the stream drains. */
+  /** Whether a batch of events should be built now. If not, the watches catch up when the stream drains. */
   checkRoom(): boolean {
     if (!this.#stream.checkRoom(USUAL_BYTES)) this.isReading = false;
     return this.isReading;
   }
 
-  /** Whether it is the client's turn. After false, the watches catch up later, and one of them is sure to send. */
+  /**
+   * Whether it is the client's turn in its lane. If not, the watches catch up later, and the first of them is then
+   * guaranteed a turn.
+   */
   takeTurn(): boolean {
     const { lane } = this.#stream.call;
     const hasTurn = this.#hasTurn || lane.takeTurn();

@@ -4,7 +4,10 @@ import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { durationText } from "./time-text.ts";
 
-/** Keep this text true for `Cluster` and `Tombstone` in rules/cluster.ts, and for service/event-log.ts. */
+/**
+ * This text tells users what the service stores and logs. Update it when the data in rules/cluster.ts or the events in
+ * service/event-log.ts change.
+ */
 export function aboutSection(options: ServeOptions): Markup {
   const { contact, tokenTtlMs, reportTtlMs, dnsAllowedDomains, listenDns } = options;
   const lifetime = durationText(tokenTtlMs);

@@ -18,7 +18,7 @@ import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { dateText, shortDurationText } from "./time-text.ts";
 
-/** Earlier outages appear only in the charts. */
+/** The maximum number of outages in the list. Earlier outages appear only in the charts. */
 const LISTED_OUTAGES_MAX = 5;
 const NAMES = {
   created: "Tokens created",
@@ -30,7 +30,7 @@ export const PERIOD_NAMES: Readonly<Record<Period, string>> = { day: "24 hours",
 
 type Series = Omit<Chart, "summary" | "bars">;
 
-/** `toLocaleString` would load the locale data, which blocks the event loop. */
+/** Adds thousands separators. `toLocaleString` would load the locale data, which blocks the event loop. */
 export const countText = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
 
 export class ActivityView {
@@ -100,7 +100,7 @@ export class ActivityView {
     });
     const unknownUntil = Math.floor(this.#activity.since / bucketMs) * bucketMs;
     const isYoung = unknownUntil > this.#from;
-    // Outages that would touch are joined, so that many short ones do not make the page large.
+    // Merge outages that would touch in the chart, so that many short outages do not make the page large.
     const shaded = joinIntervals(this.#outages, bucketMs / 4);
     const bars: Bars = {
       labels,

@@ -8,7 +8,7 @@ import type { Markup } from "#wire/web/page.ts";
 import { badge } from "#wire/web/status.ts";
 import { agoText } from "./time-text.ts";
 
-/** `?status` has the whole URLs. */
+/** Longer URLs are truncated. `?status` returns them in full. */
 const URLS_LENGTH_MAX = 200;
 const BADGES: Readonly<Record<Announcement["kind"], Parameters<typeof badge>>> = {
   waiting: ["pending", "Waiting"],
@@ -20,7 +20,10 @@ const BADGES: Readonly<Record<Announcement["kind"], Parameters<typeof badge>>> =
   resolved: ["neutral", "Resolved"],
 };
 
-/** @param now Milliseconds since 1970. @returns undefined if there are none. */
+/**
+ * Renders the list, or returns undefined if there are no announcements.
+ * @param now Milliseconds since 1970.
+ */
 export function renderAnnouncementList(cluster: Cluster, now: number): Markup | undefined {
   const rows = listAnnouncements(cluster, now).map(
     ({ name, peerUrls, kind, reason, time }) =>

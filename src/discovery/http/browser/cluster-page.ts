@@ -49,15 +49,15 @@ export interface ClusterView extends CommandContext {
   readonly now: number;
 }
 
-/** The most rows per list. `?status` returns the complete data. */
+/** The maximum number of rows per list. `?status` returns the complete data. */
 const ROWS_MAX = 50;
-/** Characters of members' text in one list. The list ends with the row that exceeds this number. */
+/** The maximum number of characters of member text in one list. The row that exceeds it is the last one shown. */
 const LIST_LENGTH_MAX = 4096;
-/** Characters of one warning or refusal, or of one member's URLs. Longer text is cut. */
+/** The maximum length of one warning, one refusal or one member's URLs. Longer text is truncated. */
 const TEXT_LENGTH_MAX = 600;
-/** Characters of a reason in the list of recent refusals. `?status` has the rest. */
+/** The maximum length of a reason in the list of recent refusals. `?status` returns the full text. */
 const PAST_REASON_LENGTH_MAX = 300;
-/** The most refusals in the banner. */
+/** The maximum number of refusals in the banner. */
 const REFUSALS_MAX = 3;
 
 /** A complete token is green because discovery has succeeded, so the page has to say that this is not a health check. */
@@ -90,7 +90,10 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
   return { title, main };
 }
 
-/** Has the same sections as the page of a bootstrap, so that a live update can replace them. */
+/**
+ * Renders the page of a cluster that has reported. It has the same sections as the page during bootstrap, so that a
+ * live update can replace them.
+ */
 function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
   const { cluster } = view;
   const voters = currentVoters(cluster).length;
@@ -237,7 +240,8 @@ function refusalItem(
 }
 
 function warningsBanner(view: ClusterView): Markup | "" {
-  // A user of a service on loopback means to use one machine, as the page's own commands do.
+  // Hide the warning about loopback URLs at a local service. Its users intend to use one machine, as the page's own
+  // commands do.
   const warnings = warningsOf(view.cluster).filter(
     (text) => !(isLocalService(view) && text.endsWith(ONE_MACHINE_ONLY)),
   );

@@ -19,10 +19,13 @@ import {
   startMethods,
 } from "./start-commands.ts";
 
-/** The most endpoints in a command. */
+/** The maximum number of endpoints in a command. */
 const ENDPOINTS_MAX = 7;
 
-/** @param root The relative path to the service's root. */
+/**
+ * Renders the commands that start members, or returns undefined if there are none.
+ * @param root The relative path to the service's root.
+ */
 export function startSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
   if (cluster.signed !== undefined) return renderJoinCommand(cluster, context.base, root);
   const methods = startMethods(cluster, context).map(({ label, hint, guide, offers }) => {
@@ -37,7 +40,7 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
   });
   if (methods.length === 0) return undefined;
   const advice = renderAdvice(cluster);
-  // A single method stays a tab with a hidden label, so that a live update keeps the selected program.
+  // Use tabs even for a single method, whose label is then hidden, so that a live update keeps the selected program.
   return html`${renderPlainNotice(cluster, root)}${advice}${tabs("method", "Method", methods)}`;
 }
 

@@ -15,7 +15,7 @@ import type { Markup } from "#wire/web/page.ts";
 import { badge, banner, type Tone } from "#wire/web/status.ts";
 import { agoText, dateText } from "./time-text.ts";
 
-/** `?status` has the further problems. */
+/** The maximum number of problems in the banner. `?status` returns all of them. */
 const PROBLEMS_MAX = 8;
 const BADGES: Readonly<Record<Condition, Parameters<typeof badge>>> = {
   leader: ["leader", "Leader"],
@@ -39,7 +39,7 @@ const GUIDES: Readonly<Record<HealthProblem["kind"], string>> = {
   vacancy: "replace",
 };
 
-/** Red means that the cluster rejects or loses writes. */
+/** Returns a verdict's colour and label. Red (`bad`) means that the cluster rejects or loses writes. */
 export function healthLabel({ state, problems }: HealthVerdict): [Tone, string] {
   if (state === "healthy") return ["good", "Healthy"];
   if (state === "silent") return ["warning", "Silent"];
@@ -48,7 +48,7 @@ export function healthLabel({ state, problems }: HealthVerdict): [Tone, string] 
   return [isBad ? "bad" : "warning", "Degraded"];
 }
 
-/** The age of the verdict, and of the last backup. */
+/** Says when the cluster's health was last checked, and when it was last backed up. */
 export function ageText(cluster: Cluster, { state, checkedAt }: HealthVerdict, now: number): Markup {
   const { lastBackup } = reportOf(cluster) ?? {};
   const backup =
@@ -59,7 +59,7 @@ export function ageText(cluster: Cluster, { state, checkedAt }: HealthVerdict, n
     : html`Checked ${agoText(checkedAt, now)}. ${backup}`;
 }
 
-/** Empty if there is no problem but silence, which the verdict already shows. */
+/** Renders the cluster's problems. Silence is left out, because the page's heading already shows it. */
 export function problemsBanner(verdict: HealthVerdict, root: string): Markup | "" {
   const problems = verdict.problems.filter(({ kind }) => kind !== "silent");
   const [worst] = problems;
@@ -76,7 +76,7 @@ export function problemsBanner(verdict: HealthVerdict, root: string): Markup | "
   );
 }
 
-/** The facts and the badge of a member's row. A silent cluster's members have no known condition. */
+/** Renders the details and the badge in a member's row. The members of a silent cluster are shown as unknown. */
 export function memberHealth(cluster: Cluster, verdict: HealthVerdict, id: string): Markup {
   const report = reportOf(cluster);
   const { name, isLearner } = report?.members.find((each) => each.id === id) ?? {};
@@ -93,5 +93,7 @@ export function memberHealth(cluster: Cluster, verdict: HealthVerdict, id: strin
   return html`${facts.length === 0 ? "" : html`<small class="hint">${facts.map((fact, at) => html`${at === 0 ? "" : " · "}${fact}`)}</small>`}${badge(...BADGES[condition])}`;
 }
 
-/** A member's name keeps its case. */
+/**
+ * Applied only to known first words, because a problem can also start with a member's name, which must keep its case.
+ */
 const capitalized = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);

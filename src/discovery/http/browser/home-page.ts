@@ -36,7 +36,10 @@ const FIELD_OF_CODE: Partial<Record<ErrorCode, Field>> = {
 const SIZES = [1, 3, 5, 7];
 const USUAL_SIZE = 3;
 
-/** @param base The service's URL, without a trailing slash. */
+/**
+ * Renders the home page.
+ * @param base The service's URL, without a trailing slash.
+ */
 export function homePage(
   options: ServeOptions,
   base: string,
@@ -116,7 +119,10 @@ function sizeField({ maxSize }: ServeOptions, refused: RefusedForm | undefined):
   })}</fieldset>${errorOf("size", refused)}`;
 }
 
-/** A rejected form never repeats the key. Password managers expect a user name. */
+/**
+ * The key is never filled in again after an error. The hidden user name is there for password managers, which expect
+ * one.
+ */
 function keyField(refused: RefusedForm | undefined): Markup {
   return html`<div class="fields">
 <input autocomplete="username" value="quorate" hidden>

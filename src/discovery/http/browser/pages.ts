@@ -22,7 +22,7 @@ import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
 import { ownerKeyPage } from "./owner-key-page.ts";
 import { statusPage } from "./status-page.ts";
 
-/** The most live pages, in total and per cluster. Beyond either limit, a page has to reconnect. */
+/** The maximum number of live pages, in total and per cluster. Beyond either limit, a page has to reconnect. */
 const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
 /**
@@ -91,7 +91,7 @@ export class BrowserPages {
   async #pageAfterNew(c: HttpContext, response: Response): Promise<Response> {
     const text = await response.text();
     if (!response.ok) {
-      // An unreadable body has no input to keep.
+      // If the body cannot be read, show the form without the user's input.
       const input = await parametersOf(c).catch(() => new URLSearchParams());
       const code = c.error instanceof RefusedError ? c.error.code : undefined;
       return this.home(c, response.status, { input, code, message: text.trim() });
@@ -118,10 +118,10 @@ export class BrowserPages {
   events(c: HttpContext, { key, found: first }: KeyLookup): Response {
     const { discovery, clients, urls, polls, metrics } = this.#services;
     const base = urls.baseOf(c);
-    // With repeated slashes a page gets absolute links, so that all such spellings share one view.
+    // A path with repeated slashes gets absolute links, so that all spellings of the path share one rendered view.
     const root = new URL(c.req.url).pathname.includes("//") ? "/" : rootOf(c.req.url);
     const token = key?.token;
-    // The stream must not keep `first`, because each request may have read its own copy of a large cluster.
+    // Do not keep `first` alive in the stream, because each request may have read its own copy of a large cluster.
     const unknown: TokenLookup = { type: "unknown", index: first.index };
     const address = clients.addressOf(c);
     const lane = requestLane(c);

@@ -24,7 +24,7 @@ export interface PlannedMember {
 const FIRST_PORT = 24_000;
 const BLOCKS = 400;
 const BLOCK_PORTS = 20;
-/** The members that fit in one block. */
+/** The number of members that fit in one block. */
 export const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
 
 /** @param host The host of a URL, with brackets around an IPv6 address. */

@@ -8,7 +8,7 @@ import { clientUrlOf, type PlannedMember, peerUrlOf } from "./planned-members.ts
 /** Finds `bin/quorate` in a clone, unless quorate is installed. */
 const CLONE_PATH = "PATH=$PATH:bin";
 
-/** @param flags One entry for each line. */
+/** Joins the lines of one command with backslashes. */
 function continued(flags: readonly string[], indent = "  "): string {
   return flags.join(` \\\n${indent}`);
 }
@@ -19,8 +19,9 @@ export function quorateCommand(isLocal: boolean): string {
 }
 
 /**
- * Runs members until Ctrl-C, with their logs on the terminal and their data in a temporary directory.
- * The member's command comes first and the clean-up last, because people read the script before they paste it.
+ * Returns a script that runs members until Ctrl-C, with their logs on the terminal and their data in a temporary
+ * directory. The member's command comes first and the clean-up last, because people read the script before they paste
+ * it.
  */
 export function startTogether(
   program: string,
@@ -33,7 +34,7 @@ export function startTogether(
     '--listen-peer-urls "$3" --initial-advertise-peer-urls "$3"',
     '--listen-client-urls "$4" --advertise-client-urls "$4" &',
   ];
-  // A number names the data directory, because a member's name could be a path.
+  // The data directory is named by a number, because a member's name could contain a path.
   const lines = members.map((member, at) =>
     [
       `  start ${at + 1}`,
@@ -51,7 +52,10 @@ ${lines.join("\n")}
 )`;
 }
 
-/** Runs one member on its own machine. A member without a name takes the machine's name and first address. */
+/**
+ * Returns the command that runs one member on its own machine. A member without a name uses the machine's host name and
+ * first address.
+ */
 export function startOne(
   program: string,
   flags: readonly string[],
@@ -82,7 +86,7 @@ export function startOne(
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
 
-/** Creates a token whose members are declared. */
+/** Returns the command that creates a token with declared members. */
 export function declareMembers(base: string, needsKey: boolean, members: readonly PlannedMember[]): string {
   return continued([
     `curl ${needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}${shellQuoted(`${base}/new`)} -d size=${members.length}`,
@@ -90,7 +94,10 @@ export function declareMembers(base: string, needsKey: boolean, members: readonl
   ]);
 }
 
-/** Checks a cluster and stores a key. etcdctl would reject `--endpoints` in a shell that has exported the variable. */
+/**
+ * Returns commands that check a cluster and store a key. They set the endpoints through the environment, because
+ * etcdctl rejects `--endpoints` in a shell that has already exported the variable.
+ */
 export function checkCluster(program: string, endpoints: readonly string[]): string {
   return `(
   export ETCDCTL_ENDPOINTS=${shellQuoted(endpoints.join(","))}

@@ -19,13 +19,19 @@ const TLS_FLAGS: Readonly<Record<Side, readonly string[]>> = {
   client: ["--cert-file", "--key-file", "--trusted-ca-file", "--client-cert-auth"],
 };
 
-/** Sets the join URL, with a placeholder for the secret. @param base The service's URL. */
+/**
+ * Returns the shell assignment of the join URL, with a placeholder for the secret.
+ * @param base The service's URL.
+ */
 export function formatJoinVariable(base: string): string {
   const scheme = base.startsWith("https:") ? "quorate" : "quorate+http";
   return `${JOIN_URL_VARIABLE}=${shellQuoted(base.replace(/^https?:\/\//, `${scheme}://SECRET@`))}`;
 }
 
-/** @param root The relative path to the service's root. */
+/**
+ * Renders the `quorate join` command, with the extra flags that this cluster needs.
+ * @param root The relative path to the service's root.
+ */
 export function renderJoinCommand(cluster: Cluster, base: string, root: string): Markup {
   const additions = SIDES.flatMap((side) => renderAddition(cluster, side) ?? []);
   const settings =
@@ -44,7 +50,7 @@ ${settings}
 /** Says what a new machine needs besides the defaults, if anything. */
 function renderAddition(cluster: Cluster, side: Side): Markup | undefined {
   const levels = listProtection(cluster, side);
-  // Where members differ, a new one follows the best protected.
+  // If the members differ, recommend the settings of the best protected member.
   if (levels.has("derived") || currentMembers(cluster).length === 0) return undefined;
   if (levels.has("own-ca"))
     return html`<li>The ${side} ports use your own CA. Issue a certificate from it, and set ${renderFlags(TLS_FLAGS[side])}.</li>`;
@@ -59,7 +65,10 @@ function renderFlags(flags: readonly string[]): Markup {
   return html`${flags.map((flag, at) => html`${at === 0 ? "" : ", "}<code>${flag}</code>`)}`;
 }
 
-/** @param root The relative path to the service's root. */
+/**
+ * Renders the commands that check and use the cluster.
+ * @param root The relative path to the service's root.
+ */
 export function renderClientCommands(cluster: Cluster, base: string, root: string): Markup {
   const clients = listProtection(cluster, "client");
   const lines = [`export ${formatJoinVariable(base)}`, "quorate status", "quorate ctl put greeting hello"];

@@ -55,7 +55,7 @@ interface Launch {
   readonly note?: string | undefined;
 }
 
-/** The most declared members with a command of their own. Further ones appear as these register. */
+/** The maximum number of declared members that get their own command. The others appear as these members register. */
 const DECLARED_SHOWN_MAX = 7;
 
 const NODE = "quorate node";
@@ -85,7 +85,10 @@ export function nameServerOf(context: CommandContext): HostPort | undefined {
   return isLocalService(context) || (port !== 53 && !isLoopbackHost(host)) ? { host, port } : undefined;
 }
 
-/** Returns the most likely method first, and none once all members have registered. */
+/**
+ * Returns the ways to start the missing members, with the most likely one first. The list is empty once all members
+ * have registered.
+ */
 export function startMethods(cluster: Cluster, context: CommandContext): readonly StartMethod[] {
   const known = knownMembers(cluster, context.defaultClientPort);
   if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
@@ -136,7 +139,10 @@ function severalMachines(
   };
 }
 
-/** The two protocols cannot be mixed, so the first member decides which programs are left. */
+/**
+ * Lists the programs that can use the token. The v2 and v3 protocols cannot be mixed, so the first member to register
+ * narrows the choice.
+ */
 function urlLaunches(
   cluster: Cluster,
   { base, discoveryUrl }: CommandContext,
@@ -145,7 +151,7 @@ function urlLaunches(
   const byUrl = [`--discovery ${shellQuoted(discoveryUrl)}`];
   const v3Name = v3NameOf(cluster.token);
   const isSecure = base.startsWith("https:");
-  // etcd dials an endpoint as it is, so it needs the port.
+  // etcd does not add a default port to an endpoint, so the port must be explicit.
   const byToken = [
     `--discovery-token ${shellQuoted(v3Name ?? "")}`,
     `--discovery-endpoints ${shellQuoted(base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80"))}`,
@@ -166,7 +172,10 @@ function urlLaunches(
   ];
 }
 
-/** Members that start through DNS compute other IDs, so this method ends with the first registration. */
+/**
+ * Members that start through DNS compute different IDs than members that register, so this method is offered only until
+ * the first registration.
+ */
 function throughDns(
   cluster: Cluster,
   context: CommandContext,
@@ -237,7 +246,10 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
     }));
 }
 
-/** @param advertise Returns the host that a member advertises for its declared host. */
+/**
+ * Builds one command for each member.
+ * @param advertise Returns the host that a member advertises for its declared host.
+ */
 function separately(
   { program, flags, note }: Launch,
   members: readonly PlannedMember[],

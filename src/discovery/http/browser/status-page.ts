@@ -7,7 +7,7 @@ import type { Markup, PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 
-/** All visitors share one reading of the registry, and one rendering, for this long. */
+/** The totals are read from the registry and rendered once per this interval, for all visitors. */
 const CACHE_MS = 10_000;
 
 /** Returns a function that renders the page from the health check's result. */

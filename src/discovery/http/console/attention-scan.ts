@@ -1,6 +1,7 @@
 /**
- * Finds the clusters that need attention. No index can hold them, because a cluster falls silent without a change.
- * Each visit reads a small registry anew. A large one is read in the background, and visits get the previous result.
+ * Finds the clusters that need attention. They cannot be indexed, because a cluster becomes silent through the passage
+ * of time, without any write. A small registry is scanned on every visit. A large registry is scanned in the
+ * background, and visitors get the previous result.
  */
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
@@ -10,19 +11,25 @@ import type { Logger } from "#lib/log/logger.ts";
 import { problemOf } from "../token-summary.ts";
 
 export const SCAN_LIMITS = {
-  /** A visit waits until this many tokens and members have been read. A registry with more is large. */
+  /** A page request waits until this many tokens and members have been read. A registry with more counts as large. */
   awaitedRowsMax: 5000,
-  /** Less urgent clusters are only counted. */
+  /** The maximum number of clusters to list. Less urgent clusters are only counted. */
   listedMax: 1000,
 };
-/** After reading a large registry, the scan rests this many times as long, so that it runs a fifth of the time at most. */
+/**
+ * After scanning a large registry, pause for this many times the scan's duration, so that scans take at most a fifth of
+ * the time.
+ */
 const REST_FACTOR = 4;
 
 export interface Attention {
-  /** The operator's own clusters come first. Within each part, faults precede missing members, and newer precede older. */
+  /**
+   * The operator's own clusters come first. Within each group, faults come before missing members, and newer clusters
+   * before older ones.
+   */
   readonly tokens: readonly Token[];
   readonly count: number;
-  /** The part of `count` that belongs to the operator. */
+  /** How many of the `count` clusters belong to the operator. */
   readonly ownCount: number;
   /** Whether a scan is still under way, so that some clusters may be missing. */
   readonly isReading: boolean;
@@ -56,7 +63,7 @@ export class AttentionScan {
   readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
   #last: Attention | undefined;
-  /** Settles when the scan ends, or finds that the registry is large. */
+  /** Settles when the scan ends, or when it finds that the registry is large. */
   #awaited: Promise<Attention> | undefined;
   #nextAt = 0;
 

@@ -1,4 +1,4 @@
-/** Judges each part of the service for the console's first screen. */
+/** Checks each part of the service for the console's overview page. */
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
@@ -13,11 +13,11 @@ import type { Attention } from "./attention-scan.ts";
 import type { CheckedZones } from "./zone-checks.ts";
 
 export interface Check {
-  /** The part's name, and the page with its details. */
+  /** The name of the checked part, and the page with its details. */
   readonly link: Link;
   readonly tone: Tone;
   readonly summary: Markup | string;
-  /** Each says what is wrong, and what to do. */
+  /** Each entry says what is wrong and what to do. */
   readonly problems?: readonly string[];
 }
 
@@ -26,7 +26,10 @@ const BACKUP_AGE_MS_MAX = 2 * 86_400_000;
 const STORAGE_SHARE_MAX = 0.8;
 export const STORAGE_DETAILS = "admin/networks";
 
-/** All times in this file are in milliseconds since 1970. @param renewal Undefined without ACME. */
+/**
+ * Checks the service's certificate. All times in this file are in milliseconds since 1970.
+ * @param renewal Undefined without ACME.
+ */
 export function checkCertificate(
   certificate: X509Certificate | undefined,
   renewal: { readonly at: number; readonly error: string } | undefined,
@@ -63,7 +66,10 @@ export function checkCertificate(
   };
 }
 
-/** @param zones A text says why there is nothing to check. */
+/**
+ * Summarises the delegation of the zones.
+ * @param zones A string explains why there is nothing to check. Undefined while the check is running.
+ */
 export function checkDelegation(
   zones: CheckedZones | string | undefined,
   isPublic: boolean,
@@ -85,7 +91,10 @@ export function checkDelegation(
   };
 }
 
-/** @param isExpected False for a service that somebody is only trying out. */
+/**
+ * Checks the age of the last backup.
+ * @param isExpected False for a service that somebody is only trying out.
+ */
 export function checkBackup(lastAt: number | undefined, isExpected: boolean, now: number): Check {
   const link: Link = ["Backup", "docs/discovery/production#back-up"];
   const summary = lastAt === undefined ? "None recorded" : html`Last taken ${agoText(lastAt, now)}`;
@@ -109,7 +118,10 @@ export function checkStorage({ limit, free, problem }: StorageState): Check {
   };
 }
 
-/** @param peers Undefined if the store has only one front end. */
+/**
+ * Checks that all front ends have the same access flags.
+ * @param peers Undefined if the store has only one front end.
+ */
 export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Check {
   const link: Link = ["Front ends", "docs/discovery/high-availability#operate-it"];
   if (peers === undefined)
@@ -126,7 +138,10 @@ export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Chec
   return { link, tone: problems.length > 0 ? "warning" : "good", summary, problems };
 }
 
-/** Strangers' clusters are only mentioned, because a public service always has broken ones that its operator cannot repair. */
+/**
+ * Clusters that were created without a key are mentioned but raise no warning, because a public service always has some
+ * broken clusters that its operator cannot repair.
+ */
 export function checkClusters({ count, ownCount, isReading }: Attention): Check {
   const link: Link = ["Clusters", "admin/list?filter=attention"];
   const strangers = count - ownCount;

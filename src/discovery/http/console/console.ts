@@ -41,7 +41,7 @@ import { deletePage, extendPage, missingPage, tokenPage } from "./token-page.ts"
 const PAGE_TOKENS = 25;
 const OVERVIEW_TOKENS = 5;
 
-/** Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
+/** Creates the console. Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
   const { access, discovery, logger, options, urls } = services;
   const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
@@ -49,10 +49,10 @@ export function createConsole(services: HttpServices): App {
   if (keys === undefined) return app.all("*", (c) => page(c, disabledPage(root(c)), { status: 403 }));
 
   const scan = new AttentionScan(discovery, logger, { isPublic: options.publicHost !== undefined });
-  // The key can leave its file during a request.
+  // The key may be removed from its file during the request. A random secret then takes its place.
   const getLinks = (c: HttpContext): TokenLinks =>
     new TokenLinks(keys.digestsOf(c.get("caller").keyName ?? "")[0] ?? randomBytes(32));
-  /** Finds the token that the URL names. */
+  /** Wraps a handler that needs the token named in the URL. */
   const withToken =
     (respond: (c: HttpContext, cluster: Cluster, id: string) => Promise<Response>): HttpHandler =>
     async (c) => {
@@ -136,7 +136,7 @@ async function listView(
   size: number,
 ): Promise<ListView> {
   const lane = requestLane(c);
-  // A position that was made for another admin key leads to the first page.
+  // A position that was encrypted for another admin key leads to the first page.
   const after = links.decrypt(query.after) ?? "";
   const usesScan = query.filter === "attention" && query.search === "";
   const { clusters, next } = usesScan
@@ -154,7 +154,7 @@ async function listView(
 async function search({ discovery }: HttpServices, c: HttpContext, links: TokenLinks): Promise<Response> {
   const query = readListQuery(await formOf(c));
   const words: string[] = [];
-  // The secret of a pasted join URL must not get into the address of the results.
+  // Keep the secret of a pasted join URL out of the URL of the results page.
   const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];
   for (const word of typed) {
     const [label = ""] = word.split(".");
@@ -162,7 +162,7 @@ async function search({ discovery }: HttpServices, c: HttpContext, links: TokenL
       ? pathOf(word)
       : `/${word.replace(/^_etcd\//, "v2/keys/$&")}`;
     const named = isHashedLabel(label) ? await discovery.findByLabel(label) : keyNamesOf(path)?.[0];
-    // The index finds such a token at once, while a search for its hash reads the whole registry.
+    // Go straight to a single token: the index finds it at once, while a search for its hash reads the whole registry.
     const found = named !== undefined && typed.length === 1 ? await discovery.find(named.token) : undefined;
     if (found?.type === "live") return seeOther(`${root(c)}admin/token?id=${links.createId(found.cluster)}`);
     words.push(named === undefined ? word : tokenHash(named.token));

@@ -32,9 +32,9 @@ export interface ListView {
 }
 
 export const SEARCH_LENGTH_MAX = 400;
-/** The token's own page has the whole reason. */
+/** Longer reasons are truncated. The token's own page shows the whole reason. */
 const REASON_LENGTH_MAX = 100;
-/** The age of a younger scan is not worth a note. */
+/** The page mentions a scan's age only once the scan is this old. */
 const SCAN_AGE_MS_MIN = 60_000;
 const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
 
@@ -71,7 +71,7 @@ ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing :
   return { title, main };
 }
 
-/** The overview's part of the list. It is empty if no cluster needs attention. */
+/** Renders the short list on the overview page. It is empty if no cluster needs attention. */
 export function attentionSection(view: ListView): Markup | "" {
   const { root, query, counts, clusters, next, notice } = view;
   if (clusters.length === 0) return notice;
@@ -79,7 +79,7 @@ export function attentionSection(view: ListView): Markup | "" {
   return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${tableOf(view)}${next === undefined ? "" : more}</section>`;
 }
 
-/** Says how far the scan of a large registry can be trusted. It is empty for a current and whole result. */
+/** Renders a notice if the scan of a large registry is unfinished, old or truncated. */
 export function renderScanNotice({ tokens, count, isReading, readAt }: Attention, now: number): Markup | "" {
   if (isReading) {
     const text = html`Some clusters that need attention may still be missing. <a href="">Reload</a>`;

@@ -67,7 +67,7 @@ export function serveNetworks(
   };
 }
 
-/** A form also sends its empty fields, and one `network` field for each network. */
+/** Parses the filters of a purge. A form also sends its empty fields, and one `network` field for each network. */
 function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQuery {
   const filled = [...given].filter(([name, value]) => value !== "" && name !== "preview");
   const values = readParameters(FIELDS, new URLSearchParams(filled.filter(([name]) => name !== "network")));
@@ -104,7 +104,10 @@ async function purge({ discovery }: HttpServices, query: PurgeQuery, caller?: Ca
   return [...counts.values()].toSorted((a, b) => b.bytes - a.bytes);
 }
 
-/** @param given The values with which the form is filled. */
+/**
+ * Renders the list of networks and the form.
+ * @param given The values to fill into the form.
+ */
 function renderList(use: StorageUse, path: string, given: URLSearchParams, notice: Markup | ""): PageContent {
   const title = "Networks";
   const rows = use.networks.map(({ network, bytes, rejections }) => [
@@ -158,7 +161,10 @@ function describeFilters({ networks, label, olderThanMs, newerThanMs }: PurgeQue
   return `Tokens ${filters.filter(Boolean).join(", ")}`;
 }
 
-/** The networks are named one by one, and the time is fixed, so that nothing that is added after the preview is deleted unseen. */
+/**
+ * Renders the hidden fields that confirm a purge. They name each network and fix the time of the preview, so that
+ * tokens created after the preview are not deleted.
+ */
 function renderFields({
   networks = [],
   label,

@@ -1,4 +1,4 @@
-/** The console's first screen: whether all is well, and the service's activity in the last day or month. */
+/** The console's overview page: the state of the service, and its activity in the last day or month. */
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
@@ -35,7 +35,7 @@ export class OverviewPage {
   }
 
   /**
-   * Its links select the period with `?period=`.
+   * Renders the page. Its links select the period with `?period=`.
    * @param clusters The list of the operator's clusters that need attention.
    * @throws EnvironmentError if the registry cannot be read.
    */
@@ -111,7 +111,7 @@ function renderCheck({ link, tone, summary, problems = [] }: Check, root: string
   return html`<li><a href="${root + path}">${name}</a><div>${summary}${problems.map((problem) => html`<p>${renderProblem(problem)}</p>`)}</div>${badge(tone, TONE_NAMES[tone])}</li>`;
 }
 
-/** Doctor puts commands and records between backticks. */
+/** Renders text between backticks as code, because `quorate doctor` marks commands and records that way. */
 function renderProblem(problem: string): Markup {
   if (!problem.includes("`")) return sentence(problem);
   const parts = problem.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).split("`");

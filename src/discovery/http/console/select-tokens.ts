@@ -18,14 +18,23 @@ export interface ListQuery {
 
 export interface Selection {
   readonly clusters: readonly Cluster[];
-  /** Undefined on the last page. A page that is not full has one if its search ran out of time. */
+  /**
+   * The position of the next page, or undefined on the last page. A page that is not full can have one if its search
+   * ran out of time.
+   */
   readonly next: string | undefined;
 }
 
-/** A longer search shows what it has found and a link that continues, before a proxy gives up on the request. */
+/**
+ * After this time, a search shows what it has found and a link to continue, so that a proxy does not time out the
+ * request.
+ */
 const SEARCH_MS_MAX = 10_000;
 
-/** Each step of `Discovery.list` lets other requests run. @throws EnvironmentError, or RefusedError bad_cursor. */
+/**
+ * Searches the registry for one page of tokens, and lets other requests run between the steps.
+ * @throws EnvironmentError, or RefusedError bad_cursor.
+ */
 export async function searchStore(
   discovery: Pick<Discovery, "list" | "systemNow">,
   { filter, search, after }: ListQuery,
@@ -49,11 +58,14 @@ export async function searchStore(
     const following = await discovery.list({ ...query, cursor: next, limit: 1 });
     if (following.clusters.length === 0) next = following.next;
   }
-  // etcd's order is that of the hashes, so this at least sorts each page.
+  // With etcd, tokens arrive in the order of their hashes, so at least sort within the page.
   return { clusters: clusters.toSorted((a, b) => b.createdAt - a.createdAt), next };
 }
 
-/** Reads each cluster again, because the scan may be old. @param after A position in the scan's list. */
+/**
+ * Returns one page of the scan's result. Each cluster is read again, because the scan may be old.
+ * @param after A position in the scan's list.
+ */
 export async function selectAttention(
   discovery: Pick<Discovery, "find" | "systemNow">,
   { tokens }: Attention,

@@ -1,6 +1,6 @@
 /**
- * A session is a cookie with its end and the name of an admin key, signed with that key. Every front end can therefore
- * check it, and removing the key from the file ends the session.
+ * A session is a cookie that holds its expiry time and the name of an admin key, and is signed with that key. Every
+ * front end can therefore check it, and removing the key from the file ends the session.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { generateCookie, generateSignedCookie } from "hono/cookie";
@@ -10,13 +10,16 @@ import type { HttpContext } from "../context.ts";
 
 const NAME = "quorate-console";
 const LIFETIME_SECONDS = 12 * 3600;
-/** No session is longer. Longer cookies are ignored, because hono catches an exception for each invalid escape. */
+/**
+ * A session cookie is never longer than this. Longer cookies are skipped before parsing, because hono catches an
+ * exception for each invalid escape, which is slow.
+ */
 const COOKIE_LENGTH_MAX = 400;
 
 /** The keys that may sign a session. */
 export type SessionKeys = Pick<KeyFile, "digestsOf">;
 
-/** A session that has not ended. Its signature is not checked yet. */
+/** A session that has not expired. Its signature has not been checked yet. */
 export interface Session {
   readonly keyName: string;
   /** The signed part, a dot and the signature. */
@@ -31,7 +34,10 @@ export function readSession(c: HttpContext): Session | undefined {
   return Number(end) > Date.now() ? { keyName, cookie } : undefined;
 }
 
-/** hono's `parseSigned` checks the same signature, but it is asynchronous, which `Access.checkSession` does not allow. */
+/**
+ * Checks a session's signature. hono's `parseSigned` does the same, but it is asynchronous, which `Access.checkSession`
+ * does not allow.
+ */
 export function verifySession({ keyName, cookie }: Session, keys: SessionKeys): boolean {
   const value = cookie.slice(0, cookie.lastIndexOf("."));
   return keys.digestsOf(keyName).some((digest) => {
@@ -46,7 +52,7 @@ export function startSession(origin: string | undefined, name: string, key: stri
   return generateSignedCookie(NAME, value, secretOf(digestOf(key)), attributes(origin, LIFETIME_SECONDS));
 }
 
-/** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until its end. */
+/** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until it expires. */
 export function endSession(origin: string | undefined): string {
   return generateCookie(NAME, "", attributes(origin, 0));
 }
@@ -56,8 +62,8 @@ function secretOf(digest: Buffer): string {
 }
 
 /**
- * The form's Origin shows whether the browser uses https, even behind a proxy. The prefix `__Host-` sets Secure, and keeps
- * hosts in the DNS zone, whose addresses strangers choose, from replacing the cookie.
+ * The form's Origin header shows whether the browser uses https, even behind a proxy. The prefix `__Host-` sets Secure.
+ * It also stops hosts in the DNS zone, whose addresses anybody can choose, from replacing the cookie.
  */
 function attributes(
   origin: string | undefined,

@@ -4,7 +4,11 @@ import { copyable } from "#wire/web/copyable.ts";
 import type { PageContent } from "#wire/web/page.ts";
 import { banner, sentence, verdict } from "#wire/web/status.ts";
 
-/** @param place The path and query to open after signing in. @param refusal Why the last attempt failed. */
+/**
+ * Renders the form that asks for an admin key.
+ * @param returnPath The path and query to open after signing in.
+ * @param errorMessage Why the last attempt failed.
+ */
 export function signInPage(root: string, place: string, refusal?: string): PageContent {
   const title = "Admin console";
   return {

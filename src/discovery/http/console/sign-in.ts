@@ -1,4 +1,4 @@
-/** The routes that start and end a session, and the check of the session before all later routes. */
+/** The routes that start and end a session, and the middleware that requires a session for all later routes. */
 import { typedKey } from "#discovery/access/key-file.ts";
 import type { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
@@ -47,7 +47,9 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
   };
 }
 
-/** Even a used link redirects, so that no page has the code in its address or passes it on as a referrer. */
+/**
+ * Always redirects, even for a used link, so that no page has the code in its address or passes it on as a referrer.
+ */
 function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): HttpHandler {
   return async (c) => {
     const overview = `${root(c)}admin`;
@@ -57,7 +59,10 @@ function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): Ht
   };
 }
 
-/** Another host name or a proxy's header shows that the request may come from outside, as with DNS rebinding. */
+/**
+ * Accepts only local requests for a loopback host name. Any other host name, or a proxy's header, means that the
+ * request may come from outside, for example through DNS rebinding.
+ */
 function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
   return (c, next) => {
     const host = new URL(c.req.url).hostname.replaceAll(/[[\]]/g, "");
@@ -67,13 +72,13 @@ function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
   };
 }
 
-/** Sets the context's `caller`. */
+/** Requires a valid session, and sets the context's `caller`. */
 function requireSession({ access, clients, signInLink }: HttpServices, keys: SessionKeys): HttpMiddleware {
   const findKeyName = (c: HttpContext, from: string): string | undefined => {
     const session = readSession(c);
     if (session === undefined) return undefined;
     const verify = (given: SessionKeys): boolean => verifySession(session, given);
-    // A link's key is random, so it needs no limit.
+    // The key of a sign-in link is random, so guesses need no limit.
     const isValid =
       signInLink === undefined ? access.checkSession(from, session.cookie, verify) : verify(keys);
     return isValid ? session.keyName : undefined;

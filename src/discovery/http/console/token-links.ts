@@ -1,7 +1,7 @@
 /**
- * Names tokens and positions in the console's URLs, which reach histories and the logs of proxies. A generated token
- * appears as the hash that both stores index. A custom token has no such hash, and etcd's cursor can contain one, so
- * these are encrypted for the holders of the same admin key.
+ * Identifies tokens and list positions in the console's URLs without revealing them, because URLs end up in browser
+ * histories and proxy logs. A generated token appears as its hash, which both stores index. A custom token has no such
+ * hash, and etcd's cursor can contain a custom token, so both are encrypted with the session's admin key.
  */
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 import type { Cluster, Token } from "#discovery/rules/cluster.ts";
@@ -21,13 +21,19 @@ export class TokenLinks {
     this.#secret = secret;
   }
 
-  /** The ID includes the time of creation, so that a confirmation cannot hit a token that was created again. */
+  /**
+   * Returns the ID of a token for use in URLs. It includes the creation time, so that a confirmation cannot affect a
+   * new token with the same name.
+   */
   createId(cluster: Cluster): string {
     const label = dnsLabelOf(cluster) ?? "";
     return `${formatCreation(cluster)}_${isHashedLabel(label) ? label : this.encrypt(cluster.token)}`;
   }
 
-  /** @param id A result of `createId`. @throws EnvironmentError if the registry cannot be read. */
+  /**
+   * Finds the live token for a result of `createId`.
+   * @throws EnvironmentError if the registry cannot be read.
+   */
   async find(id: string, discovery: Pick<Discovery, "find" | "findByLabel">): Promise<Cluster | undefined> {
     const [creation, name = ""] = id.split("_");
     const token = isHashedLabel(name) ? (await discovery.findByLabel(name))?.token : this.decrypt(name);
@@ -42,7 +48,7 @@ export class TokenLinks {
     return Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]).toString("hex");
   }
 
-  /** @returns undefined unless this is a result of `encrypt` with the same admin key. */
+  /** Reverses `encrypt`. Returns undefined unless the input was encrypted with the same admin key. */
   decrypt(hex: string): string | undefined {
     const bytes = Buffer.from(hex, "hex");
     if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;

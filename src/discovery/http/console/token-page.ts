@@ -19,7 +19,7 @@ import { problemOf } from "../token-summary.ts";
 import { listPath, statusBadge } from "./list-page.ts";
 
 const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1 year" };
-/** The cluster's own page lists more members. */
+/** The maximum number of members shown. The cluster's own page lists more. */
 const MEMBERS_MAX = 9;
 const URLS_LENGTH_MAX = 200;
 
@@ -67,7 +67,11 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
   return { title, main };
 }
 
-/** @param by A duration such as `7d`. @param until The new expiry, in milliseconds since 1970. */
+/**
+ * Renders the page that confirms an extension.
+ * @param by A duration such as `7d`.
+ * @param until The new expiry, in milliseconds since 1970.
+ */
 export function extendPage(
   cluster: Cluster,
   id: string,

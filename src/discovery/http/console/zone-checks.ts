@@ -1,10 +1,12 @@
-/** Runs doctor's check of the delegations in the background, because name servers can take seconds to time out. */
+/**
+ * Runs the delegation check of `quorate doctor` in the background, because name servers can take seconds to time out.
+ */
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ServedZone } from "#wire/discovery/about.ts";
 import type { ZoneReport } from "../services.ts";
 
-/** A visit after this time starts another check. */
+/** How long a result stays fresh. The next visit after this time starts another check. */
 const FRESH_MS = 60_000;
 const FAILED: ZoneReport = {
   seen: "the check failed",

@@ -18,7 +18,11 @@ export type RegistryAddress =
   | EtcdStoreOptions
   | { readonly file: string; readonly purpose: "backup" | "registry" };
 
-/** @param files Packed into an SQLite target. @throws RefusedError or EnvironmentError */
+/**
+ * Copies a registry between two addresses.
+ * @param files Packed into an SQLite target.
+ * @throws RefusedError or EnvironmentError
+ */
 export async function copyBetween(
   from: RegistryAddress,
   to: RegistryAddress,

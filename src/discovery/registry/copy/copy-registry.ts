@@ -32,7 +32,7 @@ export interface CopySource extends RegistryPosition {
 /** A copy calls `add` for each token, then `readBack`, then `publish`. It calls `close` last, also after a failure. */
 export interface CopyTarget {
   readonly location: string;
-  /** May only buffer the token. */
+  /** Adds a token. The target may buffer it instead of storing it at once. */
   add(token: CopiedToken): Promise<void>;
   /** Stores the buffered tokens, and then reads all tokens from the store. */
   readBack(): AsyncIterable<CopiedToken>;

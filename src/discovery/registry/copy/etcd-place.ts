@@ -1,4 +1,7 @@
-/** The calls of a copy to a registry in etcd. They wait longer than a front end's, and their errors name the registry. */
+/**
+ * Gives a copy access to a registry in etcd. Its calls have a longer timeout than a front end's, and their errors name
+ * the registry.
+ */
 
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -31,7 +34,10 @@ export class EtcdPlace {
     return this.#call(() => this.#keyspace.txn(txn, CALL_TIMEOUT_MS));
   }
 
-  /** @param revision 0 reads the current one. */
+  /**
+   * Yields all tokens.
+   * @param revision The revision to read at, or 0 for the current revision.
+   */
   async *tokens(revision: number): AsyncGenerator<CopiedToken> {
     for await (const { token, record } of scanTokens((query) => this.range(query), this.layout, revision)) {
       if (record === undefined) {

@@ -67,7 +67,8 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
-    // The revision of an old cluster can exceed 2^31, and secondaries would take such a jump for a decrease.
+    // Offset the serial, because the revision of an old etcd cluster can exceed 2^31, and secondaries would mistake
+    // such a jump for a decrease.
     const serialBase = serial - this.#revisions.meta;
     await this.#replaceMeta({ format: FORMAT, indexFloor, serialBase }, [
       { type: "put", key: this.#place.layout.updated, value: "" },
@@ -88,7 +89,10 @@ export class EtcdTarget implements CopyTarget {
     await this.#replaceMeta({ unfinishedCopy: randomUUID() }, deletions);
   }
 
-  /** Ignores the keys that a front end writes even without tokens. Only version 0.2 writes `counts`. */
+  /**
+   * Rejects a prefix that is in use. It ignores the keys that a front end writes even without tokens. Only version 0.2
+   * writes `counts`.
+   */
   async #refuseOccupied(): Promise<void> {
     const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#place.layout;
     const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock];
@@ -120,7 +124,8 @@ export class EtcdTarget implements CopyTarget {
     const key = this.#place.layout.meta;
     const value = JSON.stringify(meta);
     await this.#place.txn({ compare: this.#fence(), success: [{ type: "put", key, value }, ...others] });
-    // The value decides, because a repeated transaction fails if its first attempt was applied.
+    // Check the stored value instead of the result, because a repeated transaction fails if its first attempt was
+    // applied.
     const [stored] = (await this.#place.range({ key })).pairs;
     if (stored?.value !== value) throw this.#inUse();
     this.#revisions.meta = stored.modRevision;

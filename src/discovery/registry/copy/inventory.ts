@@ -13,7 +13,7 @@ export class Inventory {
   #digest = 0n;
 
   add(state: Cluster | Tombstone): void {
-    // SQLite may raise the index of a token's creation.
+    // Ignore `createdIndex`, because a copy to SQLite may raise it.
     this.#digest += BigInt(`0x${hash("sha256", JSON.stringify({ ...state, createdIndex: 0 }, sortFields))}`);
     this.count++;
     if (!isCluster(state)) return;

@@ -26,7 +26,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
       close: () => store.close(),
     };
   } finally {
-    // The open file stays readable, and a copy that is killed later leaves no tokens here.
+    // Delete the snapshot now. The open file stays readable, and no tokens are left behind if the copy is killed.
     rmSync(folder, { recursive: true, force: true });
   }
 }

@@ -15,7 +15,7 @@ import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.
 /** A transaction ends once it has this many tokens and members. */
 const BATCH_ROWS_MAX = 10_000;
 
-/** A backup replaces an older one, but nothing replaces a registry. */
+/** A backup may overwrite an existing file, but a registry may not. */
 type Purpose = "backup" | "registry";
 
 export class SqliteTarget implements CopyTarget {
@@ -95,7 +95,7 @@ export class SqliteTarget implements CopyTarget {
   }
 }
 
-/** SQLite would apply a leftover WAL to the new file. */
+/** Rejects an existing registry, and also a leftover WAL, which SQLite would apply to the new file. */
 function refuseOccupied(file: string, purpose: Purpose): void {
   const found = [...(purpose === "registry" ? [file] : []), `${file}-wal`].find((path) => existsSync(path));
   if (found !== undefined)
@@ -104,7 +104,7 @@ function refuseOccupied(file: string, purpose: Purpose): void {
     });
 }
 
-/** SQLite keeps a tombstone in the row of its former cluster. */
+/** Builds a cluster to create and then delete, because SQLite keeps a tombstone in the row of its former cluster. */
 function placeholderFor({ token, at, createdBy, createdFrom, idempotencyHash }: Tombstone): Cluster {
   const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
   return {

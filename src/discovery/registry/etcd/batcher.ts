@@ -1,16 +1,19 @@
-/** Sends many requests as one transaction: those of one turn of the event loop, or those that arrive while others are in flight. */
+/**
+ * Combines requests into one transaction. A batch holds the requests of one turn of the event loop, or the requests
+ * that arrived while other batches were in flight.
+ */
 import { must } from "#lib/assert.ts";
 import type { StoreLink } from "./store-link.ts";
 
 /** etcd's `--max-txn-ops` is 128 by default. It covers the items of a batch plus the operations of the largest item. */
 const BATCH_ITEMS_MAX = 100;
-/** etcd's `--max-request-bytes` is 1.5 MiB by default. An item of this size travels alone. */
+/** etcd's `--max-request-bytes` is 1.5 MiB by default. An item of this size is sent in a batch of its own. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
-/** Further items fail at once. */
+/** The maximum number of queued items. Further items fail at once. */
 const QUEUED_MAX = 100_000;
 
 export interface BatcherOptions<Item, Result> {
-  /** The most batches in flight at once. */
+  /** The maximum number of batches in flight. */
   readonly inFlightMax: number;
   /** Returns one result for each item, in order. */
   readonly send: (items: readonly Item[]) => Promise<readonly Result[]>;

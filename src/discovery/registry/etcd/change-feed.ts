@@ -1,13 +1,18 @@
-/** A front end's one watch. It delivers every change once and in order, including the front end's own. */
+/**
+ * The single watch of a front end. It delivers every change once and in order, including the front end's own changes.
+ */
 import { logBug } from "#lib/log/log-bug.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
 
-/** A watch that is behind and has delivered nothing for this many probes is replaced. After twice as many, the feed stops. */
+/**
+ * A watch that is behind and has delivered nothing for this many probes is restarted. After twice as many probes, the
+ * feed stops.
+ */
 const SILENT_PROBES_MAX = 2;
-/** The longest that a response waits for the watch to deliver its own change. */
+/** The maximum time that a response waits for the watch to deliver the response's own change. */
 const CATCH_UP_MS = 500;
 
 export class ChangeFeed {
@@ -73,7 +78,8 @@ export class ChangeFeed {
     const arrived: (readonly KeyEvent[])[] = [];
     while (!signal.aborted) {
       try {
-        // The watch repeats the last revision. If it began at a compacted revision, etcd would omit that one's deletions.
+        // Start at the last delivered revision instead of the next one. If a watch starts exactly at the compacted
+        // revision, etcd omits that revision's deletions.
         for await (const events of keyspace.watch(layout.watched, this.#revision, signal)) {
           if (arrived.push(events) === 1) void this.#deliverLater(arrived, signal);
         }
@@ -86,7 +92,10 @@ export class ChangeFeed {
     }
   }
 
-  /** A request that has just read a token subscribes to its changes in a promise callback, which must run first. */
+  /**
+   * Delivers events in the next turn. A request that has just read a token subscribes to its changes in a promise
+   * callback, and that callback must run first.
+   */
   async #deliverLater(arrived: (readonly KeyEvent[])[], signal: AbortSignal): Promise<void> {
     await this.#link.timers.nextTurn();
     for (const events of arrived.splice(0))

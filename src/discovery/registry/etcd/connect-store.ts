@@ -30,7 +30,10 @@ const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
   [/certificate/, "set --store-cacert to the CA that signed etcd's certificate"],
 ];
 
-/** @throws StoreError store_denied or store_unreachable; EnvironmentError for an unusable file. */
+/**
+ * Connects to the store and checks its permissions.
+ * @throws StoreError store_denied or store_unreachable; EnvironmentError for an unusable file.
+ */
 export async function connectStore(
   options: EtcdStoreOptions,
   logger: Logger,
@@ -69,7 +72,10 @@ function createClient(options: EtcdStoreOptions, logger: Logger): EtcdClient {
   });
 }
 
-/** @param needsTls Ignores plain endpoints, so that a forged DNS answer cannot turn TLS off. */
+/**
+ * Looks up the endpoints in SRV records.
+ * @param needsTls Ignores plain endpoints, so that a forged DNS answer cannot turn TLS off.
+ */
 async function lookUpEndpoints(domain: string, needsTls: boolean): Promise<readonly string[]> {
   const urls = await clientServices(domain, "");
   const usable = urls.filter((url) => !needsTls || url.startsWith("https:"));
@@ -89,7 +95,10 @@ function readPassword(file: string): string {
   }
 }
 
-/** Changes nothing: etcd checks the permissions for both branches, but without a condition `failure` never runs. */
+/**
+ * Checks permissions without changing anything: etcd checks them for both branches of a transaction, but never runs
+ * `failure` if there is no condition.
+ */
 async function checkPermission(keyspace: Keyspace, prefix: string, permission: Permission): Promise<void> {
   const span = prefixSpan(prefix);
   const failure: Operation[] = [{ type: "range", ...span }];

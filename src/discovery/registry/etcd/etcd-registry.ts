@@ -47,15 +47,18 @@ import { TokenSwapper } from "./token-swapper.ts";
 import { TokenWriter } from "./token-writer.ts";
 
 const PROBE_INTERVAL_MS = 1000;
-/** How long the caches answer after they were last known to be current. They are then dropped. */
+/** How long the caches are used after they were last known to be current. They are then dropped. */
 export const STALE_MS_MAX = 15 * 60_000;
-/** Domain lookups kept for an outage. Beyond this number, the least recently used one is dropped. */
+/**
+ * The number of domain lookups that are cached for use during an outage. Beyond it, the least recently used lookup is
+ * dropped.
+ */
 const CACHED_DOMAINS_MAX = 10_000;
 /** How long the tombstone of an abandoned token keeps a delayed write from creating it. */
 const ABANDONED_MS = 24 * 3_600_000;
 
 export interface EtcdRegistryOptions {
-  /** The registry closes it. */
+  /** The registry takes ownership of the keyspace and closes it. */
   readonly keyspace: Keyspace;
   /** Ends with a slash. */
   readonly prefix: string;
@@ -96,7 +99,7 @@ export class EtcdRegistry implements Registry {
     const registry = new EtcdRegistry(options);
     try {
       await registry.#probe();
-      // This joins the measurement that the probe has started, so that the first request already has a limit.
+      // Wait for the measurement that the probe has started, so that the storage limit is known for the first request.
       await registry.usage.refresh(registry.#feed.revision);
       registry.#probeAfter(PROBE_INTERVAL_MS);
     } catch (error) {
@@ -247,7 +250,7 @@ export class EtcdRegistry implements Registry {
     try {
       return (await this.#writer.update(cluster.token, create, true)).result;
     } catch (error) {
-      // With an idempotency key, the client's retry gets this token.
+      // A token with an idempotency key is not abandoned, because the client's retry will get it.
       const isLost = cluster.idempotencyHash === undefined && hasCode(error, "registry_uncertain");
       if (cluster.domain !== undefined && isLost) this.#abandoned.push(cluster);
       throw error;
@@ -318,13 +321,14 @@ export class EtcdRegistry implements Registry {
     const { ranges, revision } = await this.#link.probe(
       [layout.meta, layout.updated].map((key) => ({ key })),
     );
-    // Like the feed, this lets the requests that have just read a token subscribe first.
+    // Wait one turn, as the feed does, so that requests that have just read a token can subscribe first.
     await timers.nextTurn();
     if (this.#isClosed) return;
     const [meta, updated] = ranges.map(({ pairs }) => pairs[0]);
     const { serialBase } = parseMeta(meta);
     const position = updated?.modRevision ?? 0;
-    // The cluster's revision can hide a restore, after `--bump-revision` or the writes of its other users.
+    // Also detect a restore by the serial. The cluster's revision may not have decreased, because of `--bump-revision`
+    // or the writes of other applications.
     if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
     this.#link.probeSucceeded();
     this.#feed.check(position);
@@ -378,7 +382,10 @@ export class EtcdRegistry implements Registry {
     this.#reader.clear(0);
   }
 
-  /** Secondaries ignore a lower serial. The new base also makes front ends resynchronise that did not notice the restore. */
+  /**
+   * Raises the SOA serial after a restore, because secondaries ignore a lower serial. The new base also resynchronises
+   * the front ends that did not notice the restore.
+   */
   async #raiseSerial(): Promise<void> {
     const lost = this.#lostSerial;
     if (lost === undefined) return;

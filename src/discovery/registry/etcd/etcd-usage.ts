@@ -15,14 +15,17 @@ const CALL_TIMEOUT_MS = 2000;
 /** How long `stats` waits for a count: half of Prometheus's timeout. After that, it returns the figures so far. */
 const COUNT_WAIT_MS = 5000;
 const NO_TOKENS: StoreStats = { clusters: 0, complete: 0, members: 0, bytes: 0 };
-/** A cluster with more revisions that has never been compacted is probably not configured to compact. */
+/** A cluster that has more revisions than this and has never been compacted is probably not configured to compact. */
 const NEW_REVISIONS_MAX = 10_000;
 
 export class EtcdUsage extends Usage {
   readonly keepsHistory = true;
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
-  /** The versions written up to `#olderUntil`, and those since. A compaction of that revision frees the older ones. */
+  /**
+   * `#older` counts the versions written up to revision `#olderUntil`, and `#newer` the later ones. A compaction at
+   * that revision frees the older versions.
+   */
   #older = new ClientTally();
   #newer = new ClientTally();
   #olderUntil = 1;
@@ -33,7 +36,10 @@ export class EtcdUsage extends Usage {
   #counting = Promise.resolve();
   #stats = NO_TOKENS;
   #measured: Space = { capacity: undefined, used: 0 };
-  /** The bytes that the last measurement may lack, and the part of them written since it began. */
+  /**
+   * `#unmeasured` is the number of written bytes that the last measurement may not include. `#recent` is the part
+   * written since that measurement began.
+   */
   #unmeasured = 0;
   #recent = 0;
   #measuring: Promise<void> | undefined;
@@ -53,7 +59,7 @@ export class EtcdUsage extends Usage {
     return this.#stats.bytes;
   }
 
-  /** Needs no call, so that metrics work during an outage. */
+  /** Makes no call to etcd, so that metrics work during an outage. */
   async stats(): Promise<StoreStats> {
     const { promise: late, resolve } = Promise.withResolvers<void>();
     await Promise.race([this.#counting, late]).finally(this.#link.timers.after(COUNT_WAIT_MS, resolve));
@@ -64,7 +70,10 @@ export class EtcdUsage extends Usage {
     return [this.#older, this.#newer];
   }
 
-  /** A record does not name its writer, so each front end assumes that the client does the same at all others. */
+  /**
+   * A record does not name the client that wrote it, so each front end assumes that the client writes as much through
+   * all other front ends.
+   */
   override wrote(address: string, bytes: number): void {
     const everywhere = bytes * this.#clocks.frontEnds;
     this.#newer.add(identifyClient(address), everywhere);
@@ -72,7 +81,7 @@ export class EtcdUsage extends Usage {
     this.#recent += everywhere;
   }
 
-  /** Follows a change that the watch has delivered. */
+  /** Accounts for a change that the watch has delivered. */
   replaced(revision: number, before: TokenVersion, after: TokenVersion): void {
     if (this.#countedAt === undefined || revision <= this.#countedAt) return;
     this.#count(after, 1);
@@ -96,7 +105,10 @@ export class EtcdUsage extends Usage {
     this.#countedAt = undefined;
   }
 
-  /** Call this after each probe. Never rejects. @param revision No later change has been delivered. */
+  /**
+   * Measures the space, and counts the tokens again if needed. Call this after each probe. Never rejects.
+   * @param revision The watch has delivered no change after this revision.
+   */
   refresh(revision: number): Promise<void> {
     if (this.#countedAt === undefined) this.#counting = this.#countAll(revision);
     this.#measuring ??= this.#measure(revision).finally(() => (this.#measuring = undefined));
@@ -123,7 +135,7 @@ export class EtcdUsage extends Usage {
     this.#unmeasured = this.#recent;
     this.#recent = 0;
     if (keyspace.space === undefined) return;
-    // An outage is the probe's to report. If etcd denies its status, the tallies remain.
+    // Ignore errors, because the probe reports outages. If etcd denies the status request, our own tallies still apply.
     this.#measured = await keyspace.space(CALL_TIMEOUT_MS).catch(() => this.#measured);
     try {
       const at = Math.min(this.#olderUntil, revision);
@@ -139,7 +151,9 @@ export class EtcdUsage extends Usage {
     }
   }
 
-  /** etcd does not reveal its settings, so a new cluster gets only a hint. */
+  /**
+   * Warns about missing compaction. etcd does not reveal its settings, so a new cluster only gets a hint at info level.
+   */
   #warnOfHistory(revision: number): void {
     if (revision < this.#warnAt) return;
     const isNew = revision < NEW_REVISIONS_MAX;

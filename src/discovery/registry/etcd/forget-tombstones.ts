@@ -15,7 +15,7 @@ export interface StoredTombstone {
   readonly modRevision: number;
 }
 
-/** @returns those that were dropped. A token that has changed since it was read stays. */
+/** Drops tombstones, and returns those that were dropped. A token that has changed since it was read is kept. */
 export async function forgetTombstones<T extends StoredTombstone>(
   link: StoreLink,
   tombstones: readonly T[],

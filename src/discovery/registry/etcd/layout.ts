@@ -49,7 +49,10 @@ export class Layout {
     );
   }
 
-  /** @param record The token's stored record. Without it, the result is the key of a new token. */
+  /**
+   * Returns a token's key.
+   * @param record The token's stored record. Without it, the result is the key of a new token.
+   */
   token(token: Token, record?: Pick<TokenRecord, "isHashed">): string {
     const isOld = record !== undefined && record.isHashed !== true && isMintedToken(token);
     return this.tokens.key + (isOld ? token : keyOfToken(token));
@@ -60,7 +63,10 @@ export class Layout {
     return this.tokens.key + keyOfLabel(label);
   }
 
-  /** @param pair A key in `tokens`. If it is a hash and its value is damaged, the result is a name that has no readable record. */
+  /**
+   * Returns the token that a key in `tokens` belongs to. If the key is a hash and its value is damaged, the result is a
+   * name that has no readable record.
+   */
   tokenOf({ key, value }: Pick<Pair, "key" | "value">): Token {
     const name = key.slice(this.tokens.key.length);
     const token = name.endsWith("/") ? TOKEN_FIELD.exec(value)?.[1] : undefined;

@@ -6,7 +6,7 @@ import { BASE_INDEX, FORMAT } from "./token-record.ts";
 
 export interface Meta {
   readonly format: typeof FORMAT;
-  /** No forgotten custom token had a higher index. A custom token without a record starts above it. */
+  /** The highest index of any forgotten custom token. A custom token without a record starts above it. */
   readonly indexFloor: number;
   /** Added to the SOA serial, so that the serial still grows after a copy or a restore. */
   readonly serialBase: number;

@@ -3,7 +3,7 @@ import { parseJsonObject } from "#lib/json-object.ts";
 import { type FrontEnds, SILENCE_MS_MAX } from "../front-ends.ts";
 import type { StoreLink } from "./store-link.ts";
 
-/** Smaller differences are ignored. */
+/** Smaller differences between clocks are ignored. */
 const TOLERANCE_MS = 60_000;
 
 export class PeerClocks {
@@ -29,7 +29,7 @@ export class PeerClocks {
     return parseAnnouncement((await this.#link.get(this.#link.layout.wallClock))?.value ?? "")?.time;
   }
 
-  /** @returns the system time of the previous announcement. */
+  /** Announces this front end's time, and returns the system time of the previous announcement. */
   async announce(time: number, systemTime: number): Promise<number | undefined> {
     const aheadMs = Math.round(time - this.slowest(time));
     if (aheadMs > 0 && !this.#hasWarned)
@@ -58,7 +58,10 @@ export class PeerClocks {
     this.#descriptions?.receive(parseJsonObject(value)?.["frontEnd"]);
   }
 
-  /** @param own This front end's time, in milliseconds since 1970. */
+  /**
+   * Returns the time of the slowest front end, or `own` if the difference is within the tolerance.
+   * @param own This front end's time, in milliseconds since 1970.
+   */
   slowest(own: number): number {
     let slowest = own;
     for (const [id, { time, heardAt }] of this.#peers) {

@@ -7,7 +7,10 @@ import type { Layout } from "./layout.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
-/** A page of the largest tokens has 200 MB and can time out. This many always fit in a call. */
+/**
+ * The page size for a retry. A full page of the largest tokens has 200 MB and can time out, but this many always fit in
+ * one call.
+ */
 const SMALL_PAGE_TOKENS = 8;
 /** etcd counts all keys of a span for each page. A larger registry is read in 256 spans, to avoid quadratic work. */
 const SINGLE_SPAN_TOKENS_MAX = 10_000;
@@ -22,7 +25,10 @@ export interface ScannedToken {
   readonly record: TokenRecord | undefined;
 }
 
-/** @param at The revision to read, or 0 for the current one. The scan fails if that revision is compacted meanwhile. */
+/**
+ * Yields all tokens at one revision. The scan fails if that revision is compacted meanwhile.
+ * @param at The revision to read, or 0 for the current one.
+ */
 export async function* scanTokens(
   range: (query: RangeQuery) => Promise<RangeResult>,
   layout: Layout,

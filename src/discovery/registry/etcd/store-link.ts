@@ -17,10 +17,12 @@ import type { Layout } from "./layout.ts";
 import { StoreMetrics } from "./store-metrics.ts";
 import type { Timers } from "./timers.ts";
 
-/** Long enough for an election. The client leaves a silent member much sooner. */
+/** Long enough for an election. The client switches away from an unresponsive member much sooner. */
 const CALL_TIMEOUT_MS = 3500;
 const PROBE_TIMEOUT_MS = 2000;
-/** One failed probe proves nothing, because this process may have been paused. */
+/**
+ * The number of failed probes that count as an outage. One is not enough, because this process may have been paused.
+ */
 const FAILED_PROBES_MAX = 2;
 /** Housekeeping moves to another front end this long after the lock's holder has died. */
 const LOCK_TTL_SECONDS = 15;
@@ -47,7 +49,10 @@ export class StoreLink {
   /** A cluster that has never answered gets only one probe before it counts as down. */
   #failedProbes = FAILED_PROBES_MAX - 1;
   #outage: { readonly since: number; readonly error: unknown } | undefined;
-  /** The kinds of failure logged in this outage. A cluster can come back in a state that needs the operator. */
+  /**
+   * The kinds of failure that were logged during this outage. Each new kind is logged, because a cluster can come back
+   * in a state that needs the operator.
+   */
   readonly #logged = new Set<string>();
 
   constructor(options: LinkOptions) {
@@ -116,7 +121,7 @@ export class StoreLink {
     }
   }
 
-  /** Reads even during an outage. Report the outcome with `probeSucceeded` or `probeFailed`. */
+  /** Reads even during an outage. Report the outcome with `recordProbeSuccess` or `recordProbeFailure`. */
   probe(queries: readonly RangeQuery[]): Promise<TxnResult> {
     return this.#measure("probe", this.keyspace.txn(reading(queries), PROBE_TIMEOUT_MS));
   }

@@ -28,7 +28,7 @@ export async function storeRegistration(
     asLost(decide(state, nextIndex)),
   );
   const { plan, needsCorrection } = result;
-  // During shutdown, the response may really be lost without anybody reporting it.
+  // Skip the correction during shutdown, when a response can be lost without anybody reporting it.
   if (needsCorrection && !stopping.aborted) {
     writer.update(token, asSent(plan)).catch((error: unknown) => {
       if (isOutage(error)) return;
@@ -39,7 +39,10 @@ export async function storeRegistration(
   return { result: plan, index };
 }
 
-/** Leaves a decision unchanged if it stores nothing, or if it registers a proxy, which may always retry. */
+/**
+ * Marks the response as lost in a decision. The decision stays unchanged if it stores nothing, or if it registers a
+ * proxy, which may always retry.
+ */
 function asLost(
   decision: Decision<RegistrationPlan>,
 ): Decision<{ plan: RegistrationPlan; needsCorrection: boolean }> {

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 export interface Timers {
   /** Milliseconds on a clock that never jumps. */
   now(): number;
-  /** @returns a function that cancels the call. */
+  /** Calls `run` after a delay, and returns a function that cancels the call. */
   after(ms: number, run: () => void): () => void;
   /** Resolves after the current turn of the event loop, including its promise callbacks. */
   nextTurn(): Promise<void>;

@@ -1,4 +1,4 @@
-/** Reads tokens in batches, and remembers the newest version that a read, a write or the watch has shown. */
+/** Reads tokens in batches, and caches the newest version that a read, a write or the watch has returned. */
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
@@ -46,9 +46,15 @@ export class TokenReader {
   });
   /** The cached tokens by hashed label, so that DNS finds them without a read, also during an outage. */
   readonly #labels = new Map<string | undefined, Token>();
-  /** The cache holds every change after this revision. An older response may lack a change that is no longer known. */
+  /**
+   * The cache has seen every change after this revision. A response from an older revision may lack a change that the
+   * cache has forgotten.
+   */
   #completeSince = 0;
-  /** Tokens with a call in flight. The watch can overtake the response, and its version must survive until then. */
+  /**
+   * Tokens with a call in flight. The watch can deliver a newer version before the response arrives, and that version
+   * must not be evicted in the meantime.
+   */
   readonly #pinned = new Map<Token, Pin>();
 
   constructor(link: StoreLink) {
@@ -111,7 +117,7 @@ export class TokenReader {
     }
   }
 
-  /** Runs calls whose responses are passed to `remember`. */
+  /** Pins a token while running calls whose responses are passed to `remember`. */
   async pinning<T>(token: Token, calls: () => Promise<T>): Promise<T> {
     const pin = this.#pinned.get(token) ?? { calls: 0, newest: undefined };
     this.#pinned.set(token, pin);
@@ -123,7 +129,7 @@ export class TokenReader {
     }
   }
 
-  /** Announces the value that a pinned call is about to write. */
+  /** Notes the value that a pinned call is about to write, so that `decode` can reuse its record. */
   sending(token: Token, value: string, record: TokenRecord): void {
     const pin = this.#pinned.get(token);
     if (pin !== undefined) pin.sent = { value, record };
@@ -138,7 +144,7 @@ export class TokenReader {
     return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }
 
-  /** @returns the newest known version, which may be newer than the given one. */
+  /** Caches a version, and returns the newest known version, which may be newer than the given one. */
   remember(token: Token, version: TokenVersion): TokenVersion {
     const known = this.cached(token);
     if (known !== undefined && known.revision >= version.revision) return known;
@@ -158,7 +164,10 @@ export class TokenReader {
     for (const pin of this.#pinned.values()) pin.newest = undefined;
   }
 
-  /** @throws StoreError registry_corrupt. */
+  /**
+   * Returns a version's record, or undefined if the key does not exist.
+   * @throws StoreError registry_corrupt if the value is unreadable.
+   */
   recordOf(version: TokenVersion): TokenRecord | undefined {
     if (!isUnreadable(version)) return version.record;
     throw this.#link.error(

@@ -19,7 +19,10 @@ export interface TokenRecord {
   readonly format: typeof FORMAT;
   /** The index of the token's last event. */
   readonly index: number;
-  /** The last write of each recent front end, as `ID.NUMBER`. It tells a front end whether an unanswered write was applied. */
+  /**
+   * The last write of each recent front end, as `ID.NUMBER`. After a lost response, it tells a front end whether its
+   * write was applied.
+   */
   readonly writes: readonly string[];
   /** Absent for a token from before DNS labels were hashed. Such a token is its own key and its own label. */
   readonly isHashed?: true;
@@ -65,7 +68,8 @@ const signed = objectWith({
 });
 
 const cluster = objectWith({
-  // An older front end rejects the kind `signed`. It would let anybody change a custom token.
+  // Signed tokens have their own kind so that an older front end rejects them. If they were `custom`, it would let
+  // anybody change them.
   kind: oneOf("minted", "signed", "custom"),
   size: Number.isSafeInteger,
   createdIndex: Number.isSafeInteger,
@@ -123,7 +127,7 @@ const isRecord = objectWith({
   state: (state) => cluster(state) || tombstone(state),
 }) as (value: unknown) => value is TokenRecord;
 
-/** @returns undefined if the value is damaged or has another format. */
+/** Parses a token's value. Returns undefined if the value is damaged or has another format. */
 export function parseRecord(token: Token, value: string): TokenRecord | undefined {
   const record = parseJsonObject(value);
   if (!isRecord(record) || record.state.token !== token) return undefined;
@@ -132,7 +136,7 @@ export function parseRecord(token: Token, value: string): TokenRecord | undefine
   return isOld ? { ...record, state: { ...state, isTokenLabel: true } } : record;
 }
 
-/** @returns undefined for a tombstone or a missing record. */
+/** Returns the cluster in a record, or undefined for a tombstone or a missing record. */
 export function clusterIn(record: TokenRecord | undefined): Cluster | undefined {
   return isCluster(record?.state) ? record.state : undefined;
 }

@@ -13,7 +13,7 @@ import { backOff } from "./timers.ts";
 import type { TokenReader, TokenVersion } from "./token-reader.ts";
 import { clusterIn, FORMAT, type TokenRecord } from "./token-record.ts";
 
-/** The number of front ends whose last write a record names. A further one replaces the oldest. */
+/** A record lists the last write of at most this many front ends. Beyond that, the oldest entry is dropped. */
 const WRITERS_MAX = 32;
 /** Two batches keep etcd's disk busy while responses are sent. More would only make the batches smaller. */
 const BATCHES_IN_FLIGHT_MAX = 2;
@@ -42,7 +42,7 @@ export class TokenSwapper {
   readonly #batchedHashes = new Set<string>();
   #writes = 0;
 
-  /** @param id Identifies this run of this front end. */
+  /** @param id Identifies this front end's process, and changes with each restart. */
   constructor(id: string, link: StoreLink, reader: TokenReader, feed: ChangeFeed) {
     this.#writer = `${id}.`;
     this.#link = link;
@@ -61,7 +61,7 @@ export class TokenSwapper {
   }
 
   /**
-   * Swaps of one token must not overlap.
+   * Replaces a token's record. Swaps of one token must not overlap.
    * @returns undefined if the record was stored. Otherwise it never will be, and the result is the current version.
    * @throws StoreError registry_uncertain if the outcome is unknown. After any other error, nothing was stored.
    * @throws RefusedError domain_taken, idempotency_key_used.
@@ -84,7 +84,8 @@ export class TokenSwapper {
     const current = succeeded
       ? { revision, modRevision: revision, record, bytes }
       : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
-    // The watch has usually done this. It skips new tokens, so that a flood of them does not evict the clusters in use.
+    // The watch has usually cached this version already. New tokens are not cached, so that a flood of them does not
+    // evict the clusters in use.
     if (base.record !== undefined) this.#reader.remember(token, current);
     if (current.record?.writes.includes(write) === true) return undefined;
     if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
@@ -143,8 +144,8 @@ export class TokenSwapper {
   }
 
   /**
-   * Repeats an unanswered transaction unchanged. At most one copy can pass the comparison, so a copy that arrives after
-   * the token has changed does nothing.
+   * Sends a transaction, and repeats it unchanged if its response is lost. At most one copy can pass the comparison, so
+   * a copy that arrives after the token has changed does nothing.
    */
   async #send({ token, base, isWanted }: Swap, txn: Txn, weight: number): Promise<Sent> {
     const link = this.#link;
@@ -166,7 +167,10 @@ export class TokenSwapper {
     }
   }
 
-  /** etcd applies the write that exceeds its quota and still reports an error. After that, only reads work. */
+  /**
+   * Reads the key to find out whether a write was applied. etcd applies the write that exceeds its quota but still
+   * reports an error, and after that only reads work.
+   */
   async #lookUp(key: string): Promise<TxnResult> {
     try {
       return { ...(await this.#link.readAll([{ key }])), succeeded: false };
@@ -176,14 +180,19 @@ export class TokenSwapper {
   }
 }
 
-/** Whether a write on `base` that `current` does not name was never applied, and never can be. */
+/**
+ * For a write on top of `base` that `current` does not list, returns whether it is certain that the write was never
+ * applied and never can be.
+ */
 function provesAbsence(base: TokenVersion, current: TokenVersion): boolean {
-  // Only another key failed the comparison. A delayed copy could still succeed once the domain is free.
+  // The token is unchanged, so another key failed the comparison. A delayed copy could still succeed once the domain is
+  // free.
   if (current.modRevision === base.modRevision) return false;
   // A deleted token may have been forgotten since, together with its list of writes.
   const before = clusterIn(base.record);
   if (before !== undefined && before.createdIndex !== clusterIn(current.record)?.createdIndex) return false;
-  // Entries leave oldest first. While an older one remains, the write cannot have been pushed out.
+  // The oldest entries are dropped first. As long as an entry from before the write remains, the write's own entry
+  // cannot have been dropped.
   const writes = current.record?.writes ?? [];
   return writes.length < WRITERS_MAX || writes.some((write) => base.record?.writes.includes(write));
 }

@@ -17,12 +17,12 @@ import type { TokenReader, TokenVersion } from "./token-reader.ts";
 import { BASE_INDEX } from "./token-record.ts";
 import type { TokenSwapper } from "./token-swapper.ts";
 
-/** An etcd waits 5 s for the response to its registration, and must get the reason for a failure before then. */
+/** An etcd member waits 5 s for the response to its registration, and must get the reason for a failure before then. */
 const UPDATE_TIMEOUT_MS = 4500;
 const ABSENT: TokenVersion = { revision: 0, modRevision: 0, record: undefined, bytes: 0 };
 
 interface PendingUpdate {
-  /** Runs the decision. Its result answers the request. */
+  /** Runs the decision. Its result is a function that resolves the request. */
   readonly decide: Decide<(index: number) => void>;
   readonly reject: (error: unknown) => void;
   /** `swapping` while a write that includes the decision may take effect. */
@@ -41,7 +41,10 @@ export class TokenWriter {
     this.#swapper = swapper;
   }
 
-  /** @param isNew Whether the token was just minted, which saves the read. */
+  /**
+   * Queues a decision on a token.
+   * @param isNew Whether the token was just minted, which saves the read.
+   */
   update<T>(token: Token, decide: Decide<T>, isNew = false): Promise<Updated<T>> {
     const { promise, resolve, reject } = Promise.withResolvers<Updated<T>>();
     const update: PendingUpdate = {
@@ -74,14 +77,18 @@ export class TokenWriter {
   async #drain(token: Token, queue: PendingUpdate[], isNew: boolean): Promise<void> {
     if (isNew) await this.#round(token, queue.splice(0), ABSENT);
     while (queue.length > 0) {
-      // This gathers the updates of one turn. It also lets a response leave before the write that records its delivery.
+      // Wait one turn to gather more updates. This also lets a response be sent before the write that records its
+      // delivery.
       await this.#link.timers.nextTurn();
       await this.#round(token, queue.splice(0), this.#reader.cached(token));
     }
     this.#queues.delete(token);
   }
 
-  /** Answers every update that does not time out. @param guess A version that may be out of date. */
+  /**
+   * Resolves or rejects every update that does not time out.
+   * @param guess A version that may be out of date.
+   */
   async #round(
     token: Token,
     updates: readonly PendingUpdate[],
@@ -106,7 +113,9 @@ export class TokenWriter {
     }
   }
 
-  /** @returns the version on which to decide again, or undefined once the updates are answered. */
+  /**
+   * Decides and swaps once. Returns the version on which to decide again, or undefined once the updates are settled.
+   */
   async #attempt(
     token: Token,
     updates: readonly PendingUpdate[],
@@ -125,14 +134,18 @@ export class TokenWriter {
         .finally(() => enter(updates, "waiting"));
       if (conflict !== undefined) return conflict;
     } else if (!isCurrent) {
-      // Without a swap, nothing has shown that a refusal or a repeated success is still correct.
+      // The decisions ran on a cached version, and no swap has confirmed it. A rejection or a repeated success could be
+      // wrong, so read and decide again.
       return this.#reader.read(token);
     }
     for (const answer of answers) answer(index);
     return undefined;
   }
 
-  /** The guard fails if the token is created and forgotten before the swap, which its missing key would not reveal. */
+  /**
+   * Reads the index floor for a new custom token. The guard fails if the token is created and forgotten before the
+   * swap, which comparing its missing key would not reveal.
+   */
   async #readFloor(): Promise<{ readonly index: number; readonly guard: Condition }> {
     const key = this.#link.layout.meta;
     const [pair] = (await this.#reader.range({ key }, "members")).pairs;
@@ -148,7 +161,10 @@ function enter(updates: readonly PendingUpdate[], phase: PendingUpdate["phase"])
   for (const update of updates) if (isWanted(update)) update.phase = phase;
 }
 
-/** Runs each decision on the outcome of the previous one. The answers are valid once the last state is stored. */
+/**
+ * Runs each decision on the outcome of the previous one. Call the returned `answers` only once the last state is
+ * stored.
+ */
 function decideAll(
   updates: readonly PendingUpdate[],
   stored: TokenState,

@@ -18,7 +18,7 @@ export class FileGuard {
 
   /**
    * Runs work that may write to the registry. Every write must go through this method.
-   * @throws StoreError while the files are not as the last write left them.
+   * @throws StoreError if the files have changed since the last write.
    */
   write<T>(work: () => T): T {
     const stats = stat(this.#path);
@@ -44,7 +44,10 @@ export class FileGuard {
 
 const stat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
 
-/** `cp` keeps the inode of its target. Whole seconds are compared, because some backup tools round file times. */
+/**
+ * Combines the size and modification time, because `cp` keeps the inode of its target. Whole seconds are compared,
+ * because some backup tools round file times.
+ */
 function stampOf(stats: Stats | undefined): string {
   return stats === undefined ? "" : `${stats.size} ${Math.floor(stats.mtimeMs / 1000)}`;
 }

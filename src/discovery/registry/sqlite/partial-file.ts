@@ -27,7 +27,10 @@ export class PartialFile {
     syncPath(dirname(this.#target));
   }
 
-  /** Also removes SQLite's side files. The journal of a killed copy would be rolled back into the next one. */
+  /**
+   * Deletes the file and SQLite's side files. Otherwise the journal of a killed copy would be rolled back into the next
+   * copy.
+   */
   discard(): void {
     for (const end of ["", "-journal", "-wal", "-shm"]) rmSync(this.path + end, { force: true });
   }

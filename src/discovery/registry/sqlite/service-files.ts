@@ -1,6 +1,7 @@
 /**
- * Carries the files that the service generates, its admin key and its ACME keys and certificate, inside a backup. They are
- * in a table of their own, which no migration knows and earlier versions ignore, so a backup is still one registry file.
+ * Packs the files that the service generates into a backup: its admin key, and its ACME keys and certificate. They go
+ * into a separate table, which no migration knows and earlier versions ignore, so a backup is still a single registry
+ * file.
  */
 import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -21,10 +22,13 @@ const ACME_FILE = /^acme\/[\w-][\w.-]*\/(?:account\.key|[\w.-]+\.pem)$/;
 /** This byte of the header is 1 in a backup, and 2 once a service has used the file (https://sqlite.org/fileformat.html). */
 const WRITE_VERSION_AT = 18;
 
-/** A manipulated backup must not write anywhere else. */
+/** Limits where files are restored, so that a tampered backup cannot write anywhere else. */
 const isServiceFile = (path: string): boolean => path === ADMIN_KEY_FILE || ACME_FILE.test(path);
 
-/** @throws EnvironmentError if a file is unreadable, because the backup would be incomplete. */
+/**
+ * Reads the generated files in the data directory.
+ * @throws EnvironmentError if a file is unreadable, because the backup would be incomplete.
+ */
 export function collectServiceFiles(dataDir: string): ServiceFile[] {
   return globSync([ADMIN_KEY_FILE, "acme/*/*"], { cwd: dataDir })
     .filter(isServiceFile)
@@ -39,7 +43,10 @@ export function packServiceFiles(db: Database.Database, files: readonly ServiceF
   for (const { path, content } of files) insert.run(path, content);
 }
 
-/** Returns nothing for a registry that a service has used, and does not lock it. @throws EnvironmentError */
+/**
+ * Returns the files packed in a backup. For a registry that a service has used, it returns none and takes no lock.
+ * @throws EnvironmentError
+ */
 export function readPackedFiles(file: string): ServiceFile[] {
   if (!isBackup(file)) return [];
   return useDatabase(file, (db) => {
@@ -50,8 +57,10 @@ export function readPackedFiles(file: string): ServiceFile[] {
 }
 
 /**
- * Moves the files out of a restored registry into its directory. After an interruption, the next call finishes the work.
- * @returns a sentence about each file that changed. @throws EnvironmentError
+ * Moves the files out of a restored registry into its directory. After an interruption, the next call finishes the
+ * work.
+ * @returns a message about each file that changed.
+ * @throws EnvironmentError
  */
 export function unpackServiceFiles(registry: string): string[] {
   const files = readPackedFiles(registry);
@@ -62,9 +71,10 @@ export function unpackServiceFiles(registry: string): string[] {
 }
 
 /**
- * The backup's keys win, because a new server generates its own at its first start. An existing certificate stays,
- * because it is likely to be newer.
- * @returns a sentence about each file that changed. @throws EnvironmentError
+ * Writes a backup's files to the data directory. Its keys replace existing keys, which a new server will have generated
+ * at its first start. An existing certificate is kept, because it is probably newer.
+ * @returns a message about each file that changed.
+ * @throws EnvironmentError
  */
 export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: string): string[] {
   return files.flatMap(({ path, content }) => {
@@ -80,7 +90,7 @@ export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: stri
 }
 
 function isBackup(file: string): boolean {
-  // Closing a file would release the lock of a registry that this process has open.
+  // Do not open a registry that is in use: closing the descriptor would release this process's lock on it.
   if (existsSync(`${file}-wal`)) return false;
   const header = Buffer.alloc(WRITE_VERSION_AT + 1);
   let descriptor: number | undefined;

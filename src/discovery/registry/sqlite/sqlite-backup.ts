@@ -73,7 +73,7 @@ function isSameFile(one: string, other: string): boolean {
   return a.ino === b.ino && a.dev === b.dev;
 }
 
-/** @returns undefined if no service is running. */
+/** Connects to a backup socket. Returns undefined if no service is running. */
 export function tryConnect(path: string): Promise<Socket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => resolve(socket));

@@ -64,7 +64,8 @@ function prepareFile(path: string): void {
   const folder = dirname(path);
   makeDirectory(folder, FOLDER_MODE);
   const isNew = !existsSync(path);
-  // After a power failure during a restore, the service would otherwise start by itself, without any token.
+  // A restore was interrupted, for example by a power failure. Without this check, the service would start with an
+  // empty registry.
   if (isNew && existsSync(getPartialPath(path)))
     throw new EnvironmentError(
       "registry_unfinished",
@@ -92,7 +93,8 @@ function configure(db: Database.Database): void {
   db.pragma("journal_mode = WAL");
   db.pragma("synchronous = FULL");
   db.pragma("foreign_keys = ON");
-  // Statement journals in a file would need a temporary folder, which a container may not have, and a free descriptor.
+  // Keep statement journals in memory. Files would need a free descriptor and a temporary folder, which a container may
+  // not have.
   db.pragma("temp_store = MEMORY");
   suspendCheckpoints(db, false);
   db.pragma(`journal_size_limit = ${WAL_BYTES_KEPT}`);
@@ -125,6 +127,7 @@ export function preallocateWal(path: string): void {
 }
 
 /**
+ * Checks the file's structure, and that its last index covers its events.
  * @param bytesMax A larger file skips SQLite's `quick_check`.
  * @throws EnvironmentError registry_corrupt.
  */

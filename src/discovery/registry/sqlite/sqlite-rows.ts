@@ -123,7 +123,7 @@ export function toRemoved(row: RemovedRow): RemovedMember {
   };
 }
 
-/** @returns undefined for the row of a live cluster. */
+/** Converts a row to a tombstone. Returns undefined for the row of a live cluster. */
 export function toTombstone(row: ClusterRow): Tombstone | undefined {
   const { gone_reason: reason, gone_at: at, forget_at: forgetAt } = row;
   if (reason === null || at === null || forgetAt === null) return undefined;

@@ -5,11 +5,19 @@ import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { ClusterRow } from "./sqlite-rows.ts";
 
-/** The rows that one call examines. Tombstones count, so that a long run of them cannot block the service. */
+/**
+ * The number of rows that one call examines. Tombstones count too, so that a long run of them cannot block the service.
+ */
 const WINDOW_ROWS = 200;
-/** The same for a walk, which loads every row and runs outside the lanes. */
+/**
+ * The number of rows per call for a walk over all clusters. It is lower, because a walk loads every row and runs
+ * outside the lanes.
+ */
 const WALK_ROWS = 50;
-/** The text of `hasWords`, without the hash and the domain, whose labels are stored in reverse. */
+/**
+ * The text that `hasWords` searches, in SQL. It omits the hash, and also the domain, whose labels are stored in
+ * reverse.
+ */
 const SEARCHED_FIELDS =
   "ifnull(' label:' || label, '') || ifnull(' key:' || created_by, '') || ifnull(' from:' || created_from, '') || ' '";
 

@@ -22,7 +22,8 @@ export class SqliteUsage extends Usage {
     super();
     this.#db = db;
     const steps = this.#countAll(stateOf);
-    // New tokens are not charged until the count reaches them, so a small registry must not wait for a turn.
+    // Run the first step at once. New tokens are not charged until the count reaches them, so a small registry should
+    // be fully counted without waiting for a turn.
     if (steps.next().done !== true) void ownLane.inSlices(steps);
   }
 
@@ -42,7 +43,7 @@ export class SqliteUsage extends Usage {
     return this.#space;
   }
 
-  /** Follows a durable change to the row with this creation index. */
+  /** Accounts for a durable change to the row with this creation index. */
   replaced(createdIndex: number, before: TokenState, after: TokenState): void {
     if (createdIndex > this.#counted) return;
     this.count(after, 1);
@@ -61,7 +62,7 @@ export class SqliteUsage extends Usage {
         if (++rows % STEP_ROWS === 0) yield;
       }
     } catch {
-      // The store is closed, or damaged, which its requests report. New tokens must still count.
+      // The store is closed or damaged, and its requests will report that. New tokens must still be counted.
     }
     this.#counted = Number.POSITIVE_INFINITY;
   }

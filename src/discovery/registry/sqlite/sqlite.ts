@@ -1,6 +1,7 @@
 /**
  * The embedded store: one SQLite file, locked by one process. In WAL mode with full sync, a batch costs one fsync and
- * survives a power cut. All work is synchronous. Most methods return promises, because `Registry` does and describes them.
+ * survives a power cut. All work is synchronous, but most methods return promises to match `Registry`, where they are
+ * documented.
  */
 
 import { statSync } from "node:fs";
@@ -33,9 +34,9 @@ import { TokenIndex } from "./token-index.ts";
 const PROBE_BYTES = 64 * 1024;
 /** A page of clusters ends once it has this many members. */
 const PAGE_MEMBERS = 2000;
-/** The rows that one step of a scan reads. */
+/** The number of rows that one step of a scan reads. */
 const SCAN_ROWS = 100;
-/** This many characters of signed messages count as one member. */
+/** For the size of a page, this many characters of signed messages count as one member. */
 const MEMBER_LENGTH = 200;
 
 /**
@@ -217,7 +218,7 @@ export class SqliteStore {
     return settle(this.#path, () => this.#dropRows(this.#sql.expiredTombstones.all(now, limit)).length);
   }
 
-  /** Drops the tombstones with these creation indexes before it returns. The result has those that still existed. */
+  /** Synchronously drops the tombstones with these creation indexes, and resolves to the indexes that still existed. */
   forgetRows(indexes: readonly number[]): Promise<readonly number[]> {
     return settle(this.#path, () => this.#dropRows(indexes.flatMap((it) => this.#sql.cluster.get(it) ?? [])));
   }
@@ -234,7 +235,10 @@ export class SqliteStore {
     return rows.map((row) => row.created_index);
   }
 
-  /** Returns the next few rows with their creation indexes, including the tombstones of a custom token's earlier lives. */
+  /**
+   * Returns the next few rows with their creation indexes. They include the old tombstones of a custom token that was
+   * created again.
+   */
   scan(after: number): Promise<{ rows: Map<Cluster | Tombstone, number>; until: number | undefined }> {
     return settle(this.#path, () => {
       const read = this.#sql.clustersAfter.all(after, SCAN_ROWS);
@@ -246,7 +250,10 @@ export class SqliteStore {
     });
   }
 
-  /** Returns at least the matches among the next few tokens. `until` is the index to continue after, if more may follow. */
+  /**
+   * Returns the matches among the next few tokens, possibly with some tokens that do not match. `until` is the index to
+   * continue after, if more may follow.
+   */
   search(
     afterCreatedIndex: number,
     query: Partial<TokenQuery>,
@@ -264,13 +271,13 @@ export class SqliteStore {
     for (const row of this.#db
       .prepare<[], ClusterRow>("SELECT * FROM clusters ORDER BY created_index")
       .iterate()) {
-      // A custom token that was created again still has the tombstone of its earlier life.
+      // Skip the old tombstone of a custom token that was created again.
       if (this.#tokens.find(row.token) === row.created_index)
         yield toTombstone(row) ?? this.#loadCluster(row);
     }
   }
 
-  /** An upper bound on the number of `states`. */
+  /** An upper bound on the number of items that `readStates` yields. */
   rowCount(): number {
     return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
   }
@@ -337,7 +344,7 @@ export class SqliteStore {
     });
   }
 
-  /** @returns the change in the number of members. */
+  /** Writes a new or changed cluster, and returns the change in the number of members. */
   #save(before: Cluster | undefined, after: Cluster): number {
     const sql = this.#sql;
     if (before === undefined) {

@@ -8,9 +8,15 @@ import { keyOfLabel, keyOfToken } from "../token-key.ts";
 
 /** The number of tokens that starts a flush. Memory holds at most two generations, about 15 MiB. */
 const GENERATION_TOKENS = 65_536;
-/** A bucket holds keys with the same first two hex digits. The ends of 256 arrays fit in the CPU cache. */
+/**
+ * A bucket holds the keys with the same first two hex digits. With 256 buckets, the ends of all arrays fit in the CPU
+ * cache.
+ */
 const BUCKETS = 16 ** 2;
-/** At this rate, a generation is flushed well before the next one is full. */
+/**
+ * The number of tokens to flush for each new token. At this rate, a generation is flushed well before the next one is
+ * full.
+ */
 const FLUSHED_PER_CREATED = 2;
 
 /** Consecutively created tokens. */
@@ -31,7 +37,7 @@ export class TokenIndex {
   #flushing: Generation | undefined;
   /** The number of buckets of `#flushing` that are in the file. */
   #flushed = 0;
-  /** State of the open transaction. `committed` applies it and `rolledBack` discards it. */
+  /** State of the open transaction. `onCommit` applies it and `onRollback` discards it. */
   #created: (readonly [key: string, cluster: number])[] = [];
   #flushedAfterCommit = 0;
   /** The number of tokens that may be flushed now. */
@@ -54,7 +60,7 @@ export class TokenIndex {
     if (this.#recent.clusters.size >= generationTokens) db.transaction(() => this.#flushAll()).immediate();
   }
 
-  /** @returns the index of the cluster's creation. */
+  /** Returns the creation index of the token's cluster, which is the key of its row. */
   find(token: string): number | undefined {
     const key = keyOfToken(token);
     // A token that was flushed before labels were hashed is its own key.

@@ -1,6 +1,6 @@
 /**
- * Keeps each machine's newest announcement. A withdrawal also stays until it expires, because a stranger could otherwise
- * replay the announcement before it, unless a later announcement needs its slot. Pure.
+ * Keeps each machine's newest announcement. A withdrawal is also kept until it expires, because anybody could otherwise
+ * replay the announcement that it withdrew. It is dropped earlier only if a later announcement needs its slot. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
 import { isFault } from "#wire/signed/judge-health.ts";
@@ -11,11 +11,14 @@ import { countAnnouncementSlots } from "../storage/stored-size.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { messageIn } from "./stored-messages.ts";
 
-/** Machines use the service's clock, so this only allows for the difference between two front ends. */
+/**
+ * How far an announcement's time may lie in the future. Machines use the service's clock, so this only allows for the
+ * difference between two front ends.
+ */
 const AHEAD_MS_MAX = 60_000;
 /** A message with more characters is rejected. An ordinary one has about 400. */
 const MESSAGE_LENGTH_MAX = 2048;
-/** In this time, a token regains one free write for each slot. It can save up two for each. */
+/** In this time, a token regains one free write per slot. It can save up at most two free writes per slot. */
 const REFILL_MS = 60_000;
 
 /** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
@@ -57,7 +60,10 @@ export function acceptAnnouncement(
   return { state: { ...cluster, expiresAt, signed }, usesSpareRoom };
 }
 
-/** @param now Milliseconds since 1970. @returns undefined if no announcement is left. */
+/**
+ * Removes the expired announcements. Returns undefined if none is left.
+ * @param now Milliseconds since 1970.
+ */
 export function dropExpired(
   announcements: readonly Envelope[] | undefined,
   now: number,
@@ -66,12 +72,15 @@ export function dropExpired(
   return kept?.length === 0 ? undefined : kept;
 }
 
-/** Machines from one image may share their name, and a replacement may have its predecessor's address. */
+/**
+ * A machine is identified by both its name and its URLs, because machines from one image may share a name, and a
+ * replacement may have its predecessor's address.
+ */
 function identifyMachine({ name, peerUrls }: Announcement): string {
   return JSON.stringify([name, peerUrls.toSorted()]);
 }
 
-/** Half of the slots are reserved for members, so that no crowd of spares can hide them. */
+/** Half of the slots are reserved for members, so that many waiting spare machines cannot crowd them out. */
 function hasRoom(
   message: Announcement,
   earlier: Announcement | undefined,
@@ -80,15 +89,18 @@ function hasRoom(
 ): boolean {
   if (earlier === undefined)
     return all.length < slots && (!isIdle(message) || all.filter(isIdle).length < slots / 2);
-  // A former member may say that it now waits, but it cannot hold on to a reserved slot by repeating that.
+  // A former member may announce that it is now waiting, but it cannot keep a reserved slot by repeating that
+  // announcement.
   if (message.kind !== "waiting" || !isIdle(earlier)) return true;
   return all.filter((each) => each.kind === "waiting" || each === earlier).indexOf(earlier) < slots / 2;
 }
 
 /**
- * Every machine that has joined leaves a withdrawal, and those must not hide the machines that a recovery needs. The oldest
- * one gives way, and only to a later message, so a replay of what it has withdrawn cannot take the next one's slot.
- * @returns -1 if there is none.
+ * Returns the slot of the oldest withdrawal if the message may take it, and otherwise -1.
+ *
+ * Every machine that has joined leaves a withdrawal, and these must not crowd out the machines that a recovery needs.
+ * Only a message that is newer than the withdrawal may replace it. Otherwise, a replay of the announcement that it had
+ * withdrawn could take the slot of the next withdrawal.
  */
 function findWithdrawnSlot(message: Announcement, all: readonly Announcement[], slots: number): number {
   const live = all.filter(({ kind }) => kind !== "resolved");
@@ -101,7 +113,7 @@ function isIdle({ kind }: Announcement): boolean {
   return kind === "waiting" || kind === "resolved";
 }
 
-/** A cluster that cannot report still needs its token. */
+/** Extends the token's lifetime, because a cluster that has a fault and cannot report still needs its token. */
 function postponeExpiry(rules: Rules, { expiresAt }: Cluster, now: number): number | undefined {
   if (expiresAt === undefined) return undefined;
   const lifeMs = Math.max(rules.reportTtlMs ?? rules.tokenTtlMs, ANNOUNCEMENT_TTL_MS);

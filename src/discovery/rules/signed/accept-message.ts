@@ -38,7 +38,10 @@ import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { wantedSizeOf } from "./current-members.ts";
 import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
 
-/** A report after this pause is free. In a crowded store that keeps old versions, the sender pays for more frequent ones. */
+/**
+ * A report that comes at least this long after the previous one is free of charge. In a crowded store that keeps old
+ * versions, the sender is charged for more frequent reports.
+ */
 const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
@@ -53,7 +56,10 @@ export function isReportDue(cluster: Cluster, now: number): boolean {
   return hasPaused(cluster, now, REPORT_INTERVAL_MS);
 }
 
-/** Half of the token's remaining life also counts as a pause. */
+/**
+ * Whether the last report is at least `pauseMs` old, or half of the time from that report to the token's expiry has
+ * passed.
+ */
 function hasPaused(
   { signed, expiresAt = Number.POSITIVE_INFINITY }: Cluster,
   now: number,
@@ -63,7 +69,10 @@ function hasPaused(
   return at !== undefined && Math.abs(now - at) >= Math.min(pauseMs, (expiresAt - at) / 2);
 }
 
-/** @param state The token's state, with expiry applied. */
+/**
+ * Applies a verified message to its token.
+ * @param state The token's state, with expiry applied.
+ */
 export function acceptMessage(
   rules: Rules,
   state: TokenState,
@@ -117,8 +126,9 @@ function create(
 }
 
 /**
- * A token that replaces another one's secret can only get its domain once the other token is gone. The last report must
- * name that domain too, so a replayed descriptor gains nothing. Otherwise a descriptor leaves an existing token alone.
+ * Lets a descriptor add a domain to an existing token. This is needed when a cluster's secret is replaced, because the
+ * new token can only get the domain once the old token is gone. The last report must name the same domain, so a
+ * replayed descriptor gains nothing. In all other cases, a descriptor does not change an existing token.
  */
 function claimDomain(
   rules: Rules,
@@ -131,7 +141,7 @@ function claimDomain(
   if (cluster.domain !== undefined || domain === undefined || domain !== reportOf(cluster)?.domain)
     return { state: cluster };
   checkClock(descriptor, moment);
-  // A domain needs the same key as a new token.
+  // Claiming a domain needs the same key as creating a token.
   request.creator();
   return {
     state: { ...cluster, domain: checkDomain(rules.allowedDomains, domain), expiresAt: undefined },
@@ -139,7 +149,10 @@ function claimDomain(
   };
 }
 
-/** Returns the registration as the discovery protocols would carry it. Its ID stands for its URLs: see `withFinalIds`. */
+/**
+ * Converts a signed registration to the request that the discovery protocols would carry. Its ID is provisional and
+ * only identifies its URLs: see `withFinalIds`.
+ */
 export function registerRequestOf(
   { token, name, peerUrls }: SignedRegistration,
   from: string,
@@ -166,14 +179,14 @@ function register(
   const descriptor = descriptorOf(cluster);
   if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
   const stored = cluster.signed.registrations.map((each) => messageIn("registration", each));
-  // This comes first, so that a stranger's replay does not even leave a refusal.
+  // Check for a replay first, so that a replayed message does not even leave a refusal on the token.
   if (stored.some((each) => supersedes(each, message))) return { state: cluster };
   checkClock(message, moment);
   checkWindow(descriptor, moment);
-  // Founders check this themselves, but cannot see one that registers at the same time.
+  // Founders check the protection themselves, but they cannot see another founder that registers at the same time.
   const others = stored.filter((each) => each.nonce !== message.nonce && !isTwin(each, message));
   if (message.protection !== undefined) checkFounderProtection(message.protection, others);
-  // Nobody starts before the token is complete, so a founder with a new name or address can give up its old place.
+  // No member starts before the token is complete, so a founder with a new name or address can give up its old slot.
   const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isTwin(each, message));
   const members = cluster.members.filter((_, rank) => rank !== oldRank);
   const plan = registerMember({ ...cluster, members }, registerRequestOf(message, from), moment);
@@ -237,7 +250,8 @@ function follow(
   const isFree = hasPaused(cluster, now, FREE_REPORT_MS);
   const isRenewal = last?.size === report.size && sameMembers(report.members, last.members);
   if (!isRenewal) return { ...prepay(state, isFree, now), events: 1 };
-  // The prepaid messages are kept for changes of the members. Only other records raise the DNS serial.
+  // The members are unchanged, so do not use up a prepaid message. Raise the DNS serial only if a change in health
+  // affects the DNS records.
   const hasSameRecords = unhealthyMembers(report.health).join() === unhealthyMembers(last.health).join();
   return {
     state,
@@ -247,7 +261,10 @@ function follow(
   };
 }
 
-/** @param isFree Whether the change is prepaid without using one of the token's prepaid messages. */
+/**
+ * Uses one of the token's prepaid messages for a change, if any is left.
+ * @param isFree Whether the change counts as prepaid without using a message.
+ */
 function prepay(state: SignedCluster, isFree: boolean, now: number): Outcome {
   const busyUntil = isFree ? undefined : usePrepaidMessage(state.signed.busyUntil, now);
   if (busyUntil === undefined) return { state, isPrepaid: isFree };
@@ -260,7 +277,9 @@ function retire(rules: Rules, cluster: SignedCluster, deletion: Deletion, moment
   return { state: deletionOf(rules, cluster, moment.now), events: 1 };
 }
 
-/** A report does not undo an extension. */
+/**
+ * Returns the token's expiry after a report. A report never shortens the lifetime, so it does not undo an extension.
+ */
 function expiryAfterReport(
   { reportTtlMs }: Rules,
   { domain, expiresAt = 0 }: Cluster,
@@ -270,7 +289,10 @@ function expiryAfterReport(
   return Math.max(expiresAt, now + Math.round(reportTtlMs));
 }
 
-/** Anybody with the URL can read a message, and must not be able to use it much later. */
+/**
+ * Rejects a message whose time is not current. Anybody with the URL can read a message, and must not be able to replay
+ * it much later.
+ */
 function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): void {
   if (Math.abs(time - systemNow) <= CLOCK_SKEW_MAX_MS) return;
   refuse(
@@ -279,9 +301,12 @@ function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): vo
   );
 }
 
-/** A token that was deleted and created again must not obey a replayed message of its earlier life. */
+/**
+ * Rejects a message from before the token's creation. If a token was deleted and created again, messages for the old
+ * token must not be replayed.
+ */
 function checkThisLife(cluster: Cluster, { purpose, time, to }: Message): void {
-  // `checkRecipient` has a better proof, which does not compare two clocks.
+  // `checkRecipient` has already checked the message's challenge, which is more reliable than comparing two clocks.
   if (to !== undefined) return;
   const createdAt = descriptorOf(cluster)?.time ?? 0;
   if (time >= createdAt) return;

@@ -1,6 +1,7 @@
 /**
- * Rejects a message that was signed for another service, or for an earlier life of its token. Nothing here depends on
- * the Host header, which whoever replays a message can choose. See "Replays" in docs/reference/protocol.md. Pure.
+ * Rejects a message that was signed for another service, or before its token was created again. Nothing here depends on
+ * the Host header, because an attacker who replays a message can choose it. See "Replays" in
+ * docs/reference/protocol.md. Pure.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -22,6 +23,7 @@ export function getChallenge(cluster: Cluster | undefined, publicUrl = ""): stri
 }
 
 /**
+ * Checks that a message is addressed to this service and this token.
  * @param state The token's state, with expiry applied.
  * @throws RefusedError report_stale if the signer should read the token again, or bad_signature for a deletion.
  */
@@ -31,7 +33,7 @@ export function checkRecipient(state: TokenState, { message, publicUrl }: Signed
   const cluster = isSignedCluster(state) ? state : undefined;
   const isDeleted = !isCluster(state) && state?.reason === "deleted";
   const mayCreate = purpose === "descriptor" || (purpose === "report" && !isDeleted);
-  // `acceptMessage` has a better answer for a message that cannot change anything.
+  // Leave a message that cannot change anything to `acceptMessage`, which gives a more helpful response.
   if (cluster === undefined ? !mayCreate : purpose === "descriptor") return;
   if (to.challenge !== getChallenge(cluster, publicUrl))
     throw new RefusedError(
@@ -42,7 +44,10 @@ export function checkRecipient(state: TokenState, { message, publicUrl }: Signed
   if (cluster !== undefined && purpose === "deletion") checkOrigin(cluster, to.origin, publicUrl);
 }
 
-/** A service that the token has left can show our challenge as its own, but it cannot change the URL that was typed. */
+/**
+ * Checks the URL to which a deletion was sent. A service that the token no longer uses could relay our challenge as its
+ * own, but it cannot change the URL that the operator typed.
+ */
 function checkOrigin(cluster: Cluster, origin: string, publicUrl: string | undefined): void {
   const used = (reportOf(cluster) ?? descriptorOf(cluster))?.to?.origin ?? origin;
   if (origin === used || `${publicUrl}/`.startsWith(`${origin}/`)) return;

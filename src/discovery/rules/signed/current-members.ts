@@ -1,4 +1,4 @@
-/** A cluster as it is today: its last report, or else its founders. Pure. */
+/** The current state of a cluster, from its last report, or from its founders if it has not reported. Pure. */
 import { clusterId, formatId } from "#wire/proto/member-id.ts";
 import { foundingToken } from "#wire/signed/founding-token.ts";
 import {
@@ -14,7 +14,10 @@ import { type Cluster, hasRegistered, isSealed, votersOf } from "../cluster.ts";
 import { memberIdOf } from "../member-id.ts";
 import { descriptorOf, listAnnouncements, messageIn, reportOf } from "./stored-messages.ts";
 
-/** The member IDs of a signed token's founders depend on all registrations, so the stored ones are provisional. */
+/**
+ * Returns the cluster with its founders' final member IDs. For a signed token these depend on all registrations, so the
+ * stored IDs are provisional.
+ */
 export function withFinalIds(cluster: Cluster): Cluster {
   if (cluster.signed === undefined || !isSealed(cluster)) return cluster;
   const founders = cluster.signed.registrations.map((each) => messageIn("registration", each));
@@ -25,7 +28,7 @@ export function withFinalIds(cluster: Cluster): Cluster {
   };
 }
 
-/** Includes learners, but not proxies. */
+/** Returns the current members, including learners but not proxies. */
 export function currentMembers(cluster: Cluster): readonly ReportedMember[] {
   return (
     reportOf(cluster)?.members ??
@@ -53,7 +56,7 @@ export function vacanciesOf(cluster: Cluster): number {
   return Math.max(0, wantedSizeOf(cluster) - currentVoters(cluster).length);
 }
 
-/** Whether the token describes a running cluster, and no longer its bootstrap. */
+/** Whether the cluster has reported, so that the token describes a running cluster rather than its bootstrap. */
 export function isFollowed({ signed }: Cluster): boolean {
   return signed?.report !== undefined;
 }
@@ -63,11 +66,14 @@ export function hasFoundingEnded(cluster: Cluster, now: number): boolean {
   return now > (descriptorOf(cluster)?.foundUntil ?? now);
 }
 
-/** Undefined for an open token, and while a signed one waits for its founders. @param now Milliseconds since 1970. */
+/**
+ * Returns a cluster's health. Undefined for an open token, and while a signed token waits for its founders.
+ * @param now Milliseconds since 1970.
+ */
 export function healthOf(cluster: Cluster, now: number): HealthVerdict | undefined {
   const report = reportOf(cluster);
   const isFounded = cluster.signed !== undefined && isSealed(cluster);
-  // A fault that has expired without being withdrawn leaves the cluster silent.
+  // Include expired announcements here: a fault that has expired without being withdrawn makes the cluster silent.
   if (report === undefined && !isFounded && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
   const verdict =
     report === undefined ? UNREPORTED : judgeHealth(report, cluster.signed?.reportedAt ?? 0, now);
@@ -75,7 +81,10 @@ export function healthOf(cluster: Cluster, now: number): HealthVerdict | undefin
   return addAnnouncedFaults(verdict, report ? dropCutOff(announcements, report, verdict) : announcements);
 }
 
-/** Undefined while a founder has not registered, because members that start through DNS compute other IDs. */
+/**
+ * Returns etcd's cluster ID. Undefined until all founders have registered, because members that start through DNS
+ * compute different IDs.
+ */
 export function clusterIdOf(cluster: Cluster): string | undefined {
   if (isFollowed(cluster)) return reportOf(cluster)?.clusterId;
   const founders = votersOf(withFinalIds(cluster));

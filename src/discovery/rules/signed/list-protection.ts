@@ -4,7 +4,10 @@ import type { Cluster } from "../cluster.ts";
 import { currentMembers } from "./current-members.ts";
 import { messageIn, reportOf } from "./stored-messages.ts";
 
-/** Returns the levels that other machines meet. A member without an agent counts only if it advertises plain text. */
+/**
+ * Returns the protection levels that other machines encounter on these ports. A member without an agent counts only if
+ * it advertises a plain HTTP URL.
+ */
 export function listProtection(cluster: Cluster, side: Side): ReadonlySet<ProtectionLevel> {
   const report = reportOf(cluster);
   const machines: readonly { readonly protection?: Protection | undefined }[] | undefined =

@@ -11,7 +11,10 @@ export function isSignedToken(text: string): text is Token {
   return SIGNED_TOKEN.test(text);
 }
 
-/** The token's form decides, so the answer is the same before the token exists. @throws RefusedError signed_only. */
+/**
+ * Rejects a signed token. Only the token's form is checked, so the result is the same before the token exists.
+ * @throws RefusedError signed_only.
+ */
 export function refuseSigned(token: string): void {
   if (isSignedToken(token)) refuse("signed_only", SIGNED_ONLY);
 }

@@ -15,7 +15,7 @@ import type { Cluster } from "../cluster.ts";
 
 const parsed = new WeakMap<Envelope, Message>();
 
-/** Throws if the store has damaged the envelope. */
+/** Parses a stored envelope, once. Throws if the store has damaged it. */
 export function anyMessageIn(envelope: Envelope): Message {
   const message = parsed.get(envelope) ?? parseMessage(envelope.message);
   parsed.set(envelope, message);
@@ -29,7 +29,7 @@ export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): Me
   return message as MessageOf<P>;
 }
 
-/** Undefined for an open token, and for one that a report has created. */
+/** The token's descriptor. Undefined for an open token, and for a token that was created by a report. */
 export function descriptorOf({ signed }: Pick<Cluster, "signed">): Descriptor | undefined {
   return signed?.descriptor && messageIn("descriptor", signed.descriptor);
 }
@@ -39,7 +39,7 @@ export function reportOf({ signed }: Cluster): Report | undefined {
   return signed?.report && messageIn("report", signed.report);
 }
 
-/** Lists the announcements that hold at `now`, in milliseconds since 1970. At the time 0, none has expired. */
+/** Lists the announcements that are live at `now`, in milliseconds since 1970. Pass 0 to include the expired ones. */
 export function listAnnouncements({ signed }: Cluster, now: number): Announcement[] {
   return (signed?.announcements ?? [])
     .map((each) => messageIn("announcement", each))

@@ -1,4 +1,7 @@
-/** Decides which tokens give way when room is short. See "Eviction" in docs/internals/registry.md. Pure. */
+/**
+ * Decides which tokens to evict when the registry is short of space. See "Eviction" in docs/internals/registry.md.
+ * Pure.
+ */
 import { type Client, identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, type Tombstone, votersOf } from "../cluster.ts";
@@ -6,30 +9,37 @@ import { isCluster, isExpired } from "../cluster-rules.ts";
 import { getCreatorBytes, getPayer, hasAllFounders, isSignedDeletion } from "./stored-size.ts";
 
 const MINUTE_MS = 60_000;
-/** A new token waits this long for its first member. */
+/** A new token is protected for this long while it waits for its first member. */
 const UNUSED_PROTECTED_MS = 15 * MINUTE_MS;
-/** A bootstrap that has begun waits this long for each further member. */
+/** A bootstrap in progress is protected for this long after each registration. */
 const BOOTSTRAP_PROTECTED_MS = 24 * 60 * MINUTE_MS;
-/** A running cluster reports every five minutes, but a full registry in etcd may accept only one report an hour. */
+/**
+ * A token is protected for this long after a report. A running cluster reports every five minutes, but a full registry
+ * in etcd may accept only one report an hour.
+ */
 const REPORT_PROTECTED_MS = 90 * MINUTE_MS;
 /** For this long after the last registration, the founders may still be reading the list of members. */
 const JUST_FOUNDED_MS = MINUTE_MS;
-/** The tombstone of an evicted token only explains the error, so it need not last. */
+/** How long an evicted token's tombstone is kept. It only serves to explain the error, so this can be short. */
 export const EVICTED_KEPT_MS = 60 * MINUTE_MS;
 
 /** One step of a decision handles this many addresses. */
 const STEP_ADDRESSES = 1000;
 
-/** An address loses its tokens in this order. */
+/** An address loses its tokens in this order of classes. */
 const EVICTION_ORDER = ["tombstone", "unused", "used", "justFounded"] as const;
 type Evictable = (typeof EVICTION_ORDER)[number];
 export type Standing = Evictable | "protected";
 
-/** @param now Milliseconds since 1970. */
+/**
+ * Returns whether a token is protected from eviction, or else its place in the eviction order.
+ * @param now Milliseconds since 1970.
+ */
 export function judgeStanding(state: Cluster | Tombstone, now: number): Standing {
   if (state.createdBy !== undefined) return "protected";
   if (!isCluster(state)) {
-    // Until then, anybody could replay the token's last report or registrations.
+    // Keep a deleted signed token's tombstone for as long as anybody could replay the token's last report or
+    // registrations.
     const blocksReplays = isSignedDeletion(state) && now <= state.at + 2 * CLOCK_SKEW_MAX_MS;
     return blocksReplays ? "protected" : "tombstone";
   }
@@ -37,7 +47,7 @@ export function judgeStanding(state: Cluster | Tombstone, now: number): Standing
   // Somebody else could claim the domain of an evicted token.
   if (state.domain !== undefined) return "protected";
   const { reportedAt, announcingUntil = 0 } = state.signed ?? {};
-  // A cluster without a quorum may only announce itself, and needs its token for the recovery.
+  // Announcements count too. A cluster without a quorum cannot report, and needs its token for the recovery.
   if (reportedAt !== undefined)
     return now - Math.max(reportedAt, announcingUntil) < REPORT_PROTECTED_MS ? "protected" : "used";
   const founders = votersOf(state).filter(hasRegistered);
@@ -48,7 +58,10 @@ export function judgeStanding(state: Cluster | Tombstone, now: number): Standing
   return idleMs < BOOTSTRAP_PROTECTED_MS ? "protected" : "used";
 }
 
-/** The token counts as expired, so that a signed token's cluster can create it again with its next report. */
+/**
+ * Returns the tombstone of an evicted token. The token counts as expired, so that a signed token's cluster can create
+ * it again with its next report.
+ */
 export function toEvicted(cluster: Cluster, now: number, keptMs: number): Tombstone {
   const { token, createdFrom, idempotencyHash } = cluster;
   return {
@@ -65,7 +78,10 @@ export function toEvicted(cluster: Cluster, now: number, keptMs: number): Tombst
 /** A token as eviction sees it. */
 export interface Candidate extends Client {
   readonly standing: Standing;
-  /** Only the bytes that the creator pays for, so that nobody can make another client's tokens heavy. */
+  /**
+   * Only the bytes that are charged to the creator, so that nobody can get another client's token evicted by filling
+   * it.
+   */
   readonly bytes: number;
 }
 
@@ -73,7 +89,8 @@ export function toCandidate(state: Cluster | Tombstone, keepsHistory: boolean, n
   const payer = getPayer(state);
   return {
     ...identifyClient(payer),
-    // The tokens of older releases name no creator, and must not be taken for those of one heavy network.
+    // Tokens from older releases have no recorded creator. Protect them, because they would otherwise look like one
+    // large network.
     standing: payer === "" ? "protected" : judgeStanding(state, now),
     bytes: getCreatorBytes(state, keepsHistory),
   };
@@ -81,11 +98,14 @@ export function toCandidate(state: Cluster | Tombstone, keepsHistory: boolean, n
 
 type BytesByStanding = Record<Standing, number>;
 
-/** Gets every token twice: `count` weighs the networks, and after `decide`, `take` picks the tokens. It keeps only sums. */
+/**
+ * Plans an eviction in two passes over the tokens, and stores only sums. First call `count` for each token, then
+ * `decide`, and then `take` for each token.
+ */
 export class EvictionPlan {
   /** The bytes by network and address. */
   readonly #held = new Map<string, Map<string, BytesByStanding>>();
-  /** The bytes that are still to be evicted from each network, and from each standing of each address. */
+  /** The bytes that are still to be evicted from each network, and from each class of each address. */
   readonly #quotas = new Map<string, number>();
 
   count({ network, address, standing, bytes }: Candidate): void {
@@ -107,7 +127,8 @@ export class EvictionPlan {
       const addresses: AddressHolder[] = [];
       for (const [address, held] of byAddress) {
         const bytes = sum(Object.values(held));
-        // Each address keeps an equal part of the ordinary amount, so a quiet one does not pay for its neighbour.
+        // Each address keeps an equal part of `ordinaryBytes`, so that a light user does not lose tokens because of a
+        // heavy one in the same network.
         const spare = Math.max(0, bytes - Math.max(held.protected, ordinaryBytes / byAddress.size));
         addresses.push({ address, held, bytes, spare });
         if (++seen % STEP_ADDRESSES === 0) yield;
@@ -142,7 +163,7 @@ export class EvictionPlan {
 
 interface Holder {
   readonly bytes: number;
-  /** The most bytes that it can lose. */
+  /** The maximum number of bytes that can be evicted from this holder. */
   readonly spare: number;
 }
 
@@ -151,7 +172,10 @@ interface AddressHolder extends Holder {
   readonly held: BytesByStanding;
 }
 
-/** Cuts all holders down to the highest common level that frees `wanted` bytes. @returns those that lose some, and how many. */
+/**
+ * Cuts all holders down to the highest common level that frees `wanted` bytes. Returns each holder that loses bytes,
+ * with the amount.
+ */
 function* cutHeaviest<T extends Holder>(
   holders: readonly T[],
   wanted: number,

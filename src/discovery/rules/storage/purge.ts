@@ -11,11 +11,14 @@ export interface PurgeQuery {
   readonly networks?: readonly string[] | undefined;
   /** A tombstone has no label. */
   readonly label?: string | undefined;
-  /** A tombstone's age counts from the end of its token. */
+  /** A tombstone's age counts from the expiry or deletion of its token. */
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
   readonly includesProtected: boolean;
-  /** The time of the preview, in milliseconds since 1970. Ages count until then, and newer tokens do not match. */
+  /**
+   * The time of the preview, in milliseconds since 1970. Ages are measured at that time, and tokens created later do
+   * not match.
+   */
   readonly previewedAt?: number | undefined;
 }
 
@@ -27,7 +30,11 @@ export function checkPurgeQuery({ networks, label, olderThanMs, newerThanMs }: P
   });
 }
 
-/** @param now Milliseconds since 1970. @returns `kept` for a match that is protected, and undefined if it is no match. */
+/**
+ * Returns `deleted` for a token that the purge deletes, `kept` for a match that is protected, and undefined if it does
+ * not match.
+ * @param now Milliseconds since 1970.
+ */
 export function judgePurge(
   state: Cluster | Tombstone,
   { networks, label, olderThanMs, newerThanMs, includesProtected, previewedAt }: PurgeQuery,
@@ -48,8 +55,9 @@ export function judgePurge(
 }
 
 /**
- * Whether the networks pay for most of a token that was created without a key. An attacker could otherwise create its
- * tokens from one small network and fill them from others. The token may be a victim's, so it counts as protected.
+ * Whether these networks are charged for most of a token that was created without a key. Without this check, an
+ * attacker could escape a purge by creating tokens from one network and filling them from others. Such a token may also
+ * belong to a victim, so the caller treats it as protected.
  */
 function isFilledBy(state: Cluster | Tombstone, networks: readonly string[]): boolean {
   if (state.createdBy !== undefined) return false;

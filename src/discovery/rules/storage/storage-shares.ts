@@ -1,24 +1,30 @@
 /** How much of the registry one network may hold. "The storage limit" in docs/internals/registry.md explains the numbers. Pure. */
 
 const KIB = 1024;
-/** Only clients with a key may use this last part of the registry. */
+/** This fraction of the registry is reserved for clients with a key. */
 export const KEYED_PART = 1 / 16;
 /** An address may hold at least this much, which is a few tokens. With less free space, the registry is full. */
 export const ADDRESS_BYTES_MIN = 32 * KIB;
 /** The addresses of a network may together hold at least this much. */
 const NETWORK_BYTES_MIN = 128 * KIB;
-/** A network may hold this part of the space that is still free. Its allowance shrinks as the registry fills. */
+/** A network may hold this fraction of the space that is still free, so its share shrinks as the registry fills. */
 const NETWORK_PART = 1 / 8;
-/** Addresses that hold little may take their network this far beyond its share, so one neighbour cannot lock them out. */
+/**
+ * Addresses that hold little may exceed their network's share by this factor, so that one heavy address cannot lock out
+ * the rest of its network.
+ */
 const QUIET_ADDRESSES_FACTOR = 1.25;
 const ADDRESSES_PER_NETWORK = 256;
-/** Pinned bytes have no bound of their own until they take this part of the room. */
+/** Pinned bytes have no separate limit until they take up this fraction of the registry. */
 const PINNED_FREELY_UNTIL = 1 / 8;
-/** After that, a network may pin this part of the room that is not pinned yet. */
+/** After that, a network may pin this fraction of the space that is not pinned yet. */
 const PINNED_PART = 1 / 80;
 /** Enough for a signed token and a few bootstraps, even in a store that keeps old versions. */
 const PINNED_BYTES_MIN = 96 * KIB;
-/** Eviction starts when less than the first part of the room is free, and aims for the second. */
+/**
+ * Eviction starts when the free fraction of the registry falls below `EVICT_BELOW`, and frees space up to
+ * `EVICT_UNTIL`.
+ */
 const EVICT_BELOW = 1 / 4;
 const EVICT_UNTIL = 1 / 3;
 const ORDINARY_PART = 1 / 4096;
@@ -30,7 +36,10 @@ export interface Holding {
   readonly address: number;
 }
 
-/** @param free The bytes that clients without a key can still use. */
+/**
+ * Returns the bytes that one network may hold.
+ * @param free The bytes that clients without a key can still use.
+ */
 export function getShare(free: number): number {
   return free * NETWORK_PART;
 }

@@ -1,6 +1,7 @@
 /**
- * The space that a token takes in either store, and the clients that pay for it. The creator pays in advance for an
- * ordinary cluster of the token's size. Every other byte is charged to the client that sent it.
+ * Estimates the space that a token takes in either store, and charges it to clients for the storage limit. The creator
+ * is charged in advance for an ordinary cluster of the token's size, and that space is called prepaid. Every other byte
+ * is charged to the client that sent it.
  */
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
@@ -8,21 +9,26 @@ import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
 import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "../cluster.ts";
 import { isCluster } from "../cluster-rules.ts";
 
-/** Field names, numbers and keys, which add to the texts. The values are for etcd's JSON, which is larger than a row. */
+/**
+ * The overhead of field names, numbers and keys, on top of the texts. The values are for etcd's JSON, which is larger
+ * than an SQLite row.
+ */
 const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };
-/** The two hashes of an idempotency key, and the entry that finds the token by the first. */
+/** The two hashes of an idempotency key, and the index entry that maps the key's hash to the token. */
 const IDEMPOTENCY_BYTES = 256;
 /** The prepaid bytes for a member, for its signed registration, and for its entry in a report. */
 const MEMBER_ROOM = 768;
-/** The prepaid bytes for an announcement. A longer one can use what the others leave. */
+/** The prepaid bytes for an announcement. A longer announcement can use the space that the others leave unused. */
 const ANNOUNCEMENT_ROOM = 1024;
-/** A token pays in advance for at most this many members. Further ones pay for themselves. */
+/**
+ * The creator prepays for at most this many members. Further members are charged to the addresses that register them.
+ */
 const PLACES_MAX = 15;
 /** A signed token has paid for this many messages in quick succession, and regains one every MESSAGE_REFILL_MS. */
 const MESSAGES_PREPAID = 4;
 const MESSAGE_REFILL_MS = 1_800_000;
 
-/** Members are immutable, and a token can have a thousand. */
+/** Caches the size of each member. Members are immutable, and a token can have a thousand of them. */
 const memberSizes = new WeakMap<Member, number>();
 
 /** Returns the number of members that the creator has paid for. */
@@ -116,7 +122,10 @@ export function usePrepaidMessage(busyUntil: number | undefined, now: number): n
   return next - now <= MESSAGES_PREPAID * MESSAGE_REFILL_MS ? next : undefined;
 }
 
-/** A founder causes two writes, and the token has half of its final size on average. */
+/**
+ * The number of old versions that the creator prepays for. Each founder causes two writes, but the token has only half
+ * of its final size on average, so one version per founder is enough.
+ */
 function prepaidVersions(cluster: Cluster): number {
   const isFounded = cluster.signed?.report !== undefined || hasAllFounders(cluster);
   return Math.max(isFounded ? 0 : placesOf(cluster), cluster.signed === undefined ? 0 : MESSAGES_PREPAID);
@@ -150,7 +159,10 @@ function getAnnouncementRoom({ signed, size }: Cluster): number {
   return signed === undefined ? 0 : countAnnouncementSlots(size) * ANNOUNCEMENT_ROOM;
 }
 
-/** The name is also in the token's key, and in the key and value that schedule its expiry. */
+/**
+ * Returns the size of a token without its members and other parts. The name counts four times, because it is also in
+ * the token's key, and in the key and value that schedule its expiry.
+ */
 function ownBytes(state: Cluster | Tombstone): number {
   const hashes = state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES;
   if (!isCluster(state)) return FIXED_BYTES.tombstone + hashes + 4 * textBytes(state.token);
@@ -181,6 +193,6 @@ function envelopeBytes(envelope: Envelope | undefined): number {
 function textBytes(text: string | readonly string[]): number {
   if (typeof text === "string" && /^[\w/-]*$/.test(text)) return text.length + 2;
   const json = JSON.stringify(text);
-  // Encoding allocates a buffer, and every front end measures every new member.
+  // Skip the encoding for ASCII, because it allocates a buffer, and every front end measures every new member.
   return /^[ -~]*$/.test(json) ? json.length : utf8Encode(json).length;
 }
