@@ -41,15 +41,15 @@ export function lookup(part: ZonePart, name: string, type: number): LookupOutcom
 
 /** Returns the known A and AAAA records of an answer's targets (RFC 1035 §3.3.11, RFC 2782). */
 function addressesFor(answer: RRset, records: readonly RRset[]): RRset[] {
-  const targets = new Set(
-    answer.type === "SRV"
-      ? answer.data.map((srv) => srv.target.toLowerCase())
-      : answer.type === "NS"
-        ? answer.data.map((name) => name.toLowerCase())
-        : [],
-  );
+  const targets = new Set(listTargets(answer));
   if (targets.size === 0) return [];
   return records.filter(
     (set) => (set.type === "A" || set.type === "AAAA") && targets.has(set.name.toLowerCase()),
   );
+}
+
+function listTargets(answer: RRset): string[] {
+  if (answer.type === "SRV") return answer.data.map((srv) => srv.target.toLowerCase());
+  if (answer.type === "NS") return answer.data.map((name) => name.toLowerCase());
+  return [];
 }

@@ -13,7 +13,9 @@ export async function fetchHead(
   let original: Response | undefined;
   const copy = await app.fetch(request, {
     ...env,
-    onGetResponse: (response: Response) => (original = response),
+    onGetResponse: (response: Response) => {
+      original = response;
+    },
   });
   return original ?? copy;
 }

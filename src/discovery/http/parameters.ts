@@ -81,20 +81,20 @@ export async function bodyText(c: HttpContext): Promise<string> {
   if (declared !== undefined) {
     if (declared === "0") return "";
     // Node's HTTP/1.1 and HTTP/2 parsers both enforce the declared length.
-    if (Number(declared) > BODY_BYTES_MAX) throw tooLarge(c);
+    if (Number(declared) > BODY_BYTES_MAX) throw createTooLargeError(c);
     return c.req.text();
   }
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of (c.req.raw.body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += chunk.byteLength;
-    if (bytes > BODY_BYTES_MAX) throw tooLarge(c);
+    if (bytes > BODY_BYTES_MAX) throw createTooLargeError(c);
     chunks.push(chunk);
   }
   return new TextDecoder().decode(Buffer.concat(chunks));
 }
 
-function tooLarge(c: HttpContext): V2Refusal {
+function createTooLargeError(c: HttpContext): V2Refusal {
   closeAfterResponse(bindingsOf(c));
   return new V2Refusal("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
 }

@@ -128,7 +128,11 @@ export function medianMsOf(counts: Counts = {}): number | undefined {
   const classes = Array.from({ length: DURATION_CLASS_MAX + 1 }, (_, at) => counts[at] ?? 0);
   let remaining = classes.reduce((sum, count) => sum + count) / 2;
   if (remaining === 0) return undefined;
-  return 1000 * DURATION_RATIO ** classes.findIndex((count) => (remaining -= count) <= 0);
+  const medianClass = classes.findIndex((count) => {
+    remaining -= count;
+    return remaining <= 0;
+  });
+  return 1000 * DURATION_RATIO ** medianClass;
 }
 
 /** Returns the buckets of a period, oldest first. The last one is still in progress. */

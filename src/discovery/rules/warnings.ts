@@ -177,10 +177,10 @@ function discoveryUrlWarnings(voters: readonly Voter[]): string[] {
     ({ member }) => member.protocol === "v2" && member.discoveryUrl === undefined,
   );
   if (known === undefined || unknown.length === 0) return [];
-  const [ids, they, nodes] =
-    unknown.length === 1
-      ? [`the id of ${quoted(unknown)} does`, "it was", "that member was"]
-      : [`the ids of ${quoted(unknown)} do`, "they were", "those members were"];
+  const isOne = unknown.length === 1;
+  const ids = isOne ? `the id of ${quoted(unknown)} does` : `the ids of ${quoted(unknown)} do`;
+  const they = isOne ? "it was" : "they were";
+  const nodes = isOne ? "that member was" : "those members were";
   return [
     `${ids} not match ${known.member.discoveryUrl}, the discovery URL of "${known.member.name}": unless ${they} chosen by hand, ${nodes} started with a different URL and the cluster will not form`,
   ];

@@ -94,7 +94,9 @@ export class Evictor {
     const count = (state: Cluster | Tombstone, isKept: boolean): void => {
       const { network } = toCandidate(state, registry.usage.keepsHistory, now());
       let bytes = 0;
-      eachCharge(state, registry.usage.keepsHistory, (_, charge) => (bytes += charge));
+      eachCharge(state, registry.usage.keepsHistory, (_, charge) => {
+        bytes += charge;
+      });
       const none = { network, tokens: 0, tombstones: 0, protected: 0, bytes: 0 };
       const field = isCluster(state) ? "tokens" : "tombstones";
       addPurgeCounts(counts, [isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, bytes }]);

@@ -52,6 +52,7 @@ function comparator(target: number, isDescending: boolean): (a: Pair, b: Pair) =
   return (a, b) => {
     const x = sortKey(a);
     const y = sortKey(b);
-    return x === y ? 0 : x < y ? -direction : direction;
+    if (x === y) return 0;
+    return x < y ? -direction : direction;
   };
 }

@@ -78,7 +78,7 @@ export function gonePage(
   const detail =
     tombstone === undefined
       ? `It was not created here, or it expired long ago.${isSigned ? "" : " Check that the URL is complete: a generated token has 32 characters."}`
-      : html`This token ${tombstone.isEvicted ? "was evicted to make room" : tombstone.reason === "expired" ? "expired" : "was deleted"} on ${dateText(tombstone.at)}.`;
+      : html`This token ${describeEnd(tombstone)} on ${dateText(tombstone.at)}.`;
   if (isSigned)
     return {
       title,
@@ -91,6 +91,11 @@ export function gonePage(
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
 ${tokenForm(root, options)}`,
   };
+}
+
+function describeEnd({ isEvicted, reason }: Tombstone): string {
+  if (isEvicted) return "was evicted to make room";
+  return reason === "expired" ? "expired" : "was deleted";
 }
 
 function tokenForm(root: string, options: ServeOptions, refused?: RefusedForm): Markup {

@@ -111,14 +111,19 @@ export class EtcdUsage extends Usage {
    */
   refresh(revision: number): Promise<void> {
     if (this.#countedAt === undefined) this.#counting = this.#countAll(revision);
-    this.#measuring ??= this.#measure(revision).finally(() => (this.#measuring = undefined));
+    this.#measuring ??= this.#measure(revision).finally(() => {
+      this.#measuring = undefined;
+    });
     return this.#measuring;
   }
 
   async #countAll(revision: number): Promise<void> {
     const held = new ClientTally();
     this.pinned = new ClientTally();
-    [this.held, this.health, this.#stats, this.#countedAt] = [held, new HealthTally(), NO_TOKENS, revision];
+    this.held = held;
+    this.health = new HealthTally();
+    this.#stats = NO_TOKENS;
+    this.#countedAt = revision;
     try {
       for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
         if (this.held !== held) return;

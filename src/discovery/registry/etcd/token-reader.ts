@@ -140,7 +140,8 @@ export class TokenReader {
     const { modRevision, value } = pair;
     const cached = this.cached(token);
     const sent = this.#pinned.get(token)?.sent;
-    const known = cached?.modRevision === modRevision ? cached : sent?.value === value ? sent : undefined;
+    const sameAsSent = sent?.value === value ? sent : undefined;
+    const known = cached?.modRevision === modRevision ? cached : sameAsSent;
     return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }
 

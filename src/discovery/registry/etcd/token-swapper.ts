@@ -68,7 +68,8 @@ export class TokenSwapper {
    */
   async swap(swap: Swap): Promise<TokenVersion | undefined> {
     const { token, base, next } = swap;
-    const write = this.#writer + ++this.#writes;
+    this.#writes++;
+    const write = this.#writer + this.#writes;
     const others = base.record?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
     const record: TokenRecord = {
       ...(base.record ?? { isHashed: true }),

@@ -105,7 +105,9 @@ export class TokenIndex {
       if (this.#recent.clusters.size < this.#generationTokens) return;
       this.#flushing = this.#recent;
       this.#recent = newGeneration();
-      this.#flushed = this.#flushedAfterCommit = this.#credit = 0;
+      this.#flushed = 0;
+      this.#flushedAfterCommit = 0;
+      this.#credit = 0;
     }
     const { buckets, clusters, until } = this.#flushing;
     this.#credit += this.#created.length * FLUSHED_PER_CREATED;

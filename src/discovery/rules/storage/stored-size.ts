@@ -44,7 +44,10 @@ export function countAnnouncementSlots(size: number): number {
 /** Returns an upper estimate of the bytes of one version of a token. */
 export function storedBytes(state: Cluster | Tombstone): number {
   let total = ownBytes(state);
-  if (isCluster(state)) eachPart(state, (_, bytes) => (total += bytes));
+  if (!isCluster(state)) return total;
+  eachPart(state, (_, bytes) => {
+    total += bytes;
+  });
   return total;
 }
 
