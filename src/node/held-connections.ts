@@ -1,7 +1,7 @@
 /** Holds the HTTP/2 connections that arrive before the gRPC server is ready. */
 import type { Socket } from "node:net";
 
-/** Further connections are closed at once. */
+/** The limit on held connections. Any more are closed at once. */
 const HELD_MAX = 1024;
 
 export class HeldConnections {

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 
 export type RequestHandler = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
-/** Further requests get a 503 at once. */
+/** The limit on held requests. Any more get a 503 at once. */
 const HELD_MAX = 1024;
 
 const refuse: RequestHandler = (_incoming, outgoing) => {
@@ -32,13 +32,13 @@ export class HeldRequests {
     this.#held.clear();
   }
 
-  /** Answers the requests that are held now with 503. */
+  /** Responds with 503 to the requests that are currently held. */
   refuseHeld(): void {
     for (const [outgoing, incoming] of this.#held) refuse(incoming, outgoing);
     this.#held.clear();
   }
 
-  /** Answers the held requests and all later ones with 503, unless `release` was called. */
+  /** Responds with 503 to the held requests and all later ones, unless `release` was called. */
   close(): void {
     if (this.#handler === undefined) this.release(refuse);
   }

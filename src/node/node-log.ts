@@ -17,7 +17,10 @@ interface Output {
   readonly write: (line: string) => void;
 }
 
-/** Logs to standard error while the settings are read, in the format that they have named so far. */
+/**
+ * Creates the logger that writes to standard error while the settings are read. It switches to the configured format as
+ * soon as that is known.
+ */
 export function earlyLogger(): EarlyLogger {
   const select = (name: string) =>
     lineFormat(LOG_FORMATS.find((each) => each === name) ?? "auto", process.stderr, {
@@ -37,7 +40,7 @@ export function earlyLogger(): EarlyLogger {
 
 export class NodeLog {
   readonly logger: Logger;
-  /** Applies from the next line on. */
+  /** A change takes effect from the next line. */
   level: LogThreshold;
 
   /** @throws EnvironmentError log_file if a file cannot be opened. */

@@ -1,12 +1,12 @@
 /**
- * Rewords a node's log for a terminal. The JSON lines keep etcd's words, which probes and alerts match. A line that is
- * not listed here appears as it is.
+ * Rewords a node's log for a terminal. JSON lines keep etcd's messages, because probes and alerts match them. A line
+ * that is not listed here is shown unchanged.
  */
 import { type LogMessage, MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
 
-/** Details, and lines whose news another line gives. */
+/** Lines that are too detailed for a terminal, or that repeat what another line says. */
 const HIDDEN_LINES: ReadonlySet<string> = new Set<LogMessage>([
   MSG.running,
   MSG.variableUsed,
@@ -40,13 +40,16 @@ type Rule = (fields: LogFields) => Phrase | "hidden";
 
 type Rules = Partial<Record<LogMessage, Rule>>;
 
-/** One of the two record sets is always missing. If both are, the fatal error gives the reasons. */
+/**
+ * Hides an SRV lookup that found nothing, because one of the two record sets is always missing. If both are, the fatal
+ * error gives the reasons.
+ */
 const srvRule: Rule = ({ "found-cluster": members, "discovery-srv": domain, error }) =>
   textOf(members) === ""
     ? "hidden"
     : { text: "found the members in DNS", fields: { domain, members, error } };
 
-/** Each output needs its own wording, which remembers the earlier lines. */
+/** Creates the wording for one output. Outputs cannot share it, because it remembers earlier lines. */
 export function nodeWording(): Wording {
   const rules = new Map(Object.entries({ ...discoveryRules(), ...memberRules() }));
   return (msg, fields, { level, caller }) => {
@@ -148,7 +151,7 @@ function memberRules(): Rules {
       unreachable.has(fields["remote-member-id"])
         ? "hidden"
         : { text: "failed to get a peer's version", fields },
-    // A member that stops has already forgotten its peers.
+    // A member that is stopping has already forgotten its peers, so this line would only be noise.
     [MSG.peerUnknown]: (fields) =>
       phase === "stopping" ? "hidden" : { text: "rejected an unknown peer", fields },
     [MSG.signalReceived]: () => {

@@ -6,7 +6,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
-/** The last line is the reason. */
+/** Logs etcd's hints for the error, followed by a fatal line with the reason. */
 export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
   const token = { "discovery-token": config.discovery };
   const code = error instanceof RefusedError ? error.code : undefined;

@@ -44,7 +44,7 @@ import { loadSqlite } from "./storage/sqlite-file.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;
-/** This deadline is short because peers retry. */
+/** The time that peer requests get to finish at shutdown. It is short because peers retry. */
 const PEERS_DEADLINE_MS = 500;
 
 export interface StartedMember {
@@ -58,7 +58,7 @@ export interface StartedMember {
 export type ClusterFull = Extract<Bootstrap, { readonly type: "proxy" }>;
 
 /**
- * Resolves when the member serves clients. Nothing stays open if the start fails or the cluster is full.
+ * Starts a member, and resolves when it serves clients. Nothing stays open if the start fails or the cluster is full.
  * @param signal Aborts the wait for other members.
  * @throws RefusedError, EnvironmentError, UsageError
  */
@@ -101,7 +101,8 @@ class MemberLifecycle {
     const config = this.#config;
     const peerTls = await this.#openTls("peer");
     const clientTls = await this.#openTls("client");
-    // Listen before registering, so that a port in use does not spoil a discovery token.
+    // Listen before registering: if a port is in use, the node must fail before it has taken a slot in the discovery
+    // token.
     const { peers, clients, metrics } = this.#held;
     const calls = this.#calls;
     this.#logger.info(MSG.configuringPeerListeners, { "listen-peer-urls": texts(config.listenPeerUrls) });
@@ -129,7 +130,8 @@ class MemberLifecycle {
     );
 
     const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
-    // These load libraries, so they precede the wait for other members, during which quorate may be upgraded.
+    // These two calls load libraries. Make them before waiting for other members, because quorate may be upgraded
+    // during that wait.
     loadSqlite();
     const tokens = this.#openTokens();
     const isRestart = hasMemberData(config);
@@ -138,7 +140,7 @@ class MemberLifecycle {
       await this.close();
       return found;
     }
-    // Raft messages that arrived until now may be meant for a replaced member with the same address.
+    // Reject the Raft messages held so far: they may be meant for a replaced member that had the same address.
     if (found?.isNew === false) peers.refuseHeld();
     this.#logStart(isRestart);
     const registry = new Registry();
@@ -360,7 +362,7 @@ class MemberLifecycle {
       "advertise-client-urls": advertiseClientUrls,
     };
     this.#logger.info(MSG.serverClosing, fields);
-    // Clients go first, because their requests still need the node, and the node needs its peers.
+    // Close the clients first, because their requests still need the node, and the node needs its peers.
     await this.#closeClients();
     await node.stop();
     await this.close();
@@ -392,7 +394,7 @@ class MemberLifecycle {
   }
 }
 
-/** A node may stop before it is ready. @throws The abort reason of `signal`. */
+/** Waits until the node is ready, or has stopped before becoming ready. @throws The abort reason of `signal`. */
 function readyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason as Error);

@@ -12,9 +12,11 @@ import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { ApiError } from "../replica/api-error.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
-/** The limit on queued hash operations. Beyond it, only an address without any may add one. */
+/**
+ * The limit on queued hash operations. When it is reached, only an address with nothing queued may add an operation.
+ */
 const WAITING_MAX = 128;
-/** The limit on one network's addresses with queued operations. Every machine of an IPv4 /24 fits. */
+/** How many addresses of one network may have operations queued once the queue is full. A whole IPv4 /24 fits. */
 const NETWORK_ADDRESSES_MAX = 256;
 /** The limit on cached passwords. */
 const REMEMBERED_MAX = 1000;
@@ -24,10 +26,16 @@ const stopped = (): ApiError => new ApiError("stopped", "etcdserver: server stop
 
 type Queue = (() => Promise<void>)[];
 
-/** The process's waiting hashes, by network and address. They run one at a time, because the log's writes share the thread pool. */
+/**
+ * The queued hash operations of the whole process, by network and address. They run one at a time, because they share
+ * the thread pool with writes to the Raft log.
+ */
 const networks = new Map<object, Map<object, Queue>>();
 
-/** Serves the networks in rotation, and each one's addresses likewise, so that guessing delays a login by one hash. */
+/**
+ * Runs the queued operations round-robin, first by network and then by address within a network. A client that guesses
+ * passwords therefore delays another client's login by only one hash.
+ */
 async function runQueues(): Promise<void> {
   for (const [network, addresses] of networks) {
     const [first] = addresses;
@@ -40,7 +48,7 @@ async function runQueues(): Promise<void> {
   }
 }
 
-/** Promises may reject with ApiError tooManyRequests, stopped or noBcrypt. */
+/** Checks and hashes passwords. Promises may reject with ApiError `tooManyRequests`, `stopped` or `noBcrypt`. */
 export class Passwords {
   readonly #cost: number;
   readonly #key = randomBytes(32);
@@ -53,7 +61,10 @@ export class Passwords {
     this.#cost = cost;
   }
 
-  /** Answers at once for a cached password. @param lane Identifies the client whose turn the check takes. */
+  /**
+   * Checks a password against a hash, and returns synchronously if the password is cached.
+   * @param lane Identifies the client in whose queue the check waits.
+   */
   matches(password: string, hash: string, lane: Lane = ownLane): boolean | Promise<boolean> {
     const digest = createHmac("sha256", this.#key)
       .update(`${hash}\n`)
@@ -66,7 +77,7 @@ export class Passwords {
     });
   }
 
-  /** The hash has the version prefix that Go's bcrypt writes. */
+  /** Hashes a password. The hash has the same version prefix as those of Go's bcrypt. */
   hash(password: string): Promise<string> {
     return this.#enqueue(ownLane, () => hashPasswordAsync(password, this.#cost));
   }

@@ -5,7 +5,7 @@ import { parseUrl } from "#lib/flags/go-url.ts";
 const URLS_MAX = 64;
 const URL_LENGTH_MAX = 2048;
 
-/** @returns The normalized URLs, sorted. @throws Error with the reason. */
+/** Validates peer URLs, and returns them normalized and sorted. @throws Error with the reason. */
 export function parsePeerUrls(texts: readonly string[]): string[] {
   if (texts.length === 0) throw new Error("no valid URLs given");
   if (texts.length > URLS_MAX || texts.some(({ length }) => length > URL_LENGTH_MAX))

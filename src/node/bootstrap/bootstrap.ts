@@ -49,10 +49,15 @@ export interface BootstrapTools {
   readonly signal: AbortSignal;
 }
 
-/** The limit for asking a peer whether the cluster already runs. Source: etcd `config.go` (BootstrapTimeout). */
+/**
+ * The time limit for asking a peer whether the cluster is already running. Source: etcd `config.go` (BootstrapTimeout).
+ */
 const FOUNDED_TIMEOUT_MS = 1000;
 
-/** @throws RefusedError with etcd's text and a remedy, or the abort reason of `signal`. */
+/**
+ * Decides whether this node founds a cluster, joins one, or becomes a proxy.
+ * @throws RefusedError with etcd's message and advice, or the abort reason of `signal`.
+ */
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
@@ -77,7 +82,11 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   return isGiven ? founded(given, config.name) : byToken(config, tools);
 }
 
-/** @throws RefusedError discovery_existing, because a token can only create a cluster. */
+/**
+ * Rejects a discovery token together with `--initial-cluster-state existing`, because a token can only create a
+ * cluster.
+ * @throws RefusedError discovery_existing
+ */
 export function checkJoinsWithoutToken(config: NodeConfig): void {
   if (config.initialClusterState === "existing" && discoveryToken(config) !== "") {
     throw new RefusedError(
@@ -93,7 +102,7 @@ function discoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
   return discoveryV3?.token ?? discovery;
 }
 
-/** The mark for this member and its open token. */
+/** Returns the mark that records this member's registration with its open token. */
 export function registrationOf(config: NodeConfig): RegistrationMark {
   const token = discoveryToken(config);
   return registrationMark(config.dataDir, token, memberId(config.advertisePeerUrls, token));
@@ -109,7 +118,7 @@ export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): 
   );
 }
 
-/** The clients are loaded on demand, because only a node's first start needs one. */
+/** Loads the discovery client on demand, because a node needs it only at its first start. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
   return config.discoveryV3 === undefined || role === "observer"
     ? (await import("#client/v2/protocol.ts")).v2Protocol(
@@ -153,7 +162,10 @@ function founded(cluster: InitialCluster, name: string): Bootstrap {
   return { type: "member", memberId: self, clusterId: id, isNew: true, members };
 }
 
-/** A member that restarts without its data has forgotten its votes and entries, which breaks Raft's guarantees. */
+/**
+ * Throws if a peer reports that this member has run before. The member has then lost its data, and starting without its
+ * votes and entries would break Raft's guarantees.
+ */
 async function checkNotFounded(
   cluster: InitialCluster,
   name: string,

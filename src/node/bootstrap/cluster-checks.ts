@@ -38,7 +38,7 @@ export function ownUrls({ members }: InitialCluster, name: string): readonly str
   );
 }
 
-/** @throws RefusedError duplicate_url. */
+/** Checks that no peer URL is listed twice. @throws RefusedError duplicate_url */
 export function checkUnique({ members, text }: InitialCluster): void {
   const owners = new Map<string, string>();
   for (const [name, urls] of members) {

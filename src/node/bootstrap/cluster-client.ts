@@ -2,7 +2,7 @@
 import type { Member } from "#etcd/members/member.ts";
 
 export interface ClusterClient {
-  /** `GET /members`. Rejects without a valid response in time. */
+  /** `GET /members`. Rejects unless a valid response arrives in time. */
   members(
     peerUrl: string,
     timeoutMs: number,

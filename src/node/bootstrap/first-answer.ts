@@ -1,6 +1,6 @@
-/** Asks peer URLs in turn. */
+/** Sends a request to peer URLs in turn, until one succeeds. */
 
-/** @returns the first answer, or undefined if every request fails. */
+/** Returns the first successful response, or undefined if every request fails. */
 export async function firstAnswer<T>(
   urls: readonly string[],
   ask: (url: string) => Promise<T>,

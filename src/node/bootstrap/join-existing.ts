@@ -31,7 +31,11 @@ export interface ExistingTools {
   readonly logger: Logger;
 }
 
-/** @throws RefusedError local_name, duplicate_url, cluster_unreachable, members_differ, incompatible, in etcd's words. */
+/**
+ * Fetches the running cluster's members, finds this member among them, and checks the cluster version.
+ * @throws RefusedError local_name, duplicate_url, cluster_unreachable, members_differ or incompatible, with etcd's
+ * messages.
+ */
 export async function joinExisting(
   cluster: InitialCluster,
   name: string,
@@ -119,7 +123,7 @@ function differ(remote: readonly Member[], why: string, advice?: string): Refuse
   return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`, { advice });
 }
 
-/** At least one member must report a cluster version, and this node must support every reported one. */
+/** Checks that at least one member reports a cluster version, and that this node supports every reported version. */
 async function checkVersions(
   others: readonly Member[],
   newestVersion: string,
@@ -166,8 +170,9 @@ async function versionOfMember(
 }
 
 /**
- * During a downgrade, the cluster version may be one minor version ahead of this node. We ask only in that case: etcd
- * answers with a linearizable read, and the cluster may lack a quorum until this member joins.
+ * Asks whether a downgrade is enabled, which allows the cluster version to be one minor version ahead of this node.
+ * Call it only if the versions differ in that way: etcd needs a linearizable read to respond, and the cluster may lack
+ * a quorum until this member joins.
  */
 async function isDowngrading(member: Member, client: ClusterClient): Promise<boolean> {
   return (

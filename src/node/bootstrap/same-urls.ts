@@ -9,7 +9,8 @@ import { joinHostPort } from "#lib/host-port.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 
 /**
- * @returns undefined if the lists match, or etcd's text for the difference or the failed lookup.
+ * Compares two lists of URLs in any order.
+ * @returns undefined if they match, or etcd's text for the difference or the failed lookup.
  * @throws AbortError if the resolver is canceled.
  */
 export async function differenceOfUrls(
@@ -32,7 +33,7 @@ export async function differenceOfUrls(
   }
 }
 
-/** Ignores the order. */
+/** Whether two lists have the same URLs in any order, without resolving names. */
 export function sameTexts(some: readonly string[], others: readonly string[]): boolean {
   return some.length === others.length && firstDifference(some, others) === undefined;
 }

@@ -1,9 +1,10 @@
 /**
  * Finds the initial members in DNS, for a node and for `quorate join`.
  *
- * With `--name-server`, the peer URLs get the addresses that the server returns, instead of its names. etcd cannot ask
- * that server, and IDs are hashes of peer URLs, so nodes must do the same to share a cluster with etcd. Such a cluster
- * never needs the server again. The names stay if the peer certificate is not valid for the member's address.
+ * With `--name-server`, each host name in a peer URL is replaced with the address that this server returns. etcd needs
+ * that, because it cannot query the server. Our nodes must do the same to share a cluster with etcd, because member IDs
+ * are hashes of the peer URLs. Such a cluster never needs the server again. The names are kept if the peer certificate
+ * is not valid for the member's address.
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -16,7 +17,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { lookupFailure, nameServerAdvice, servedAddresses } from "#lib/resolver.ts";
 import { matchesHost } from "#wire/pki/host-name.ts";
 
-/** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
+/** Looks up the members in SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function srvMembers(
   config: NodeConfig,
   role: SrvRequest["role"],
@@ -28,7 +29,8 @@ export async function srvMembers(
   const members = new Map<string, readonly string[]>();
   for (const [name, urls] of named.members) {
     const addressed = await Promise.all(urls.map(withAddress));
-    // A proxy has no ID, and tries each URL. It cannot know which form the members' certificates have.
+    // A proxy cannot know whether the members' certificates are for names or addresses, so it keeps both forms. It has
+    // no ID that depends on them, and it tries each URL.
     members.set(name, [...new Set(role === "proxy" ? [...addressed, ...urls] : addressed)].toSorted());
   }
   return { text: formatUrlsMap(members), token, members };
@@ -41,7 +43,8 @@ export async function usesAddresses({ advertisePeerUrls, peerTls }: NodeConfig):
   try {
     return hosts.every((host) => matchesHost(new X509Certificate(readFileSync(peerTls.certFile)), host));
   } catch {
-    // With --peer-auto-tls, there is no file and no check. The member itself reports an unreadable file.
+    // With --peer-auto-tls there is no file, and peers are not verified. An unreadable file is reported later, when the
+    // member starts.
     return true;
   }
 }

@@ -12,14 +12,14 @@ interface Waiting {
 export class AppliedWaits {
   #waiting: Waiting[] = [];
 
-  /** @throws RpcError stopped, timeoutWaitApplied */
+  /** Resolves when the entry at `index` is applied. @throws RpcError stopped, timeoutWaitApplied */
   wait(index: number, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ index, deadline: performance.now() + timeoutMs, resolve, reject });
     });
   }
 
-  /** Call on each tick and after entries were applied. */
+  /** Settles the waits that are complete or have timed out. Call on each tick and after entries were applied. */
   settle(applied: number): void {
     if (this.#waiting.length === 0) return;
     const now = performance.now();

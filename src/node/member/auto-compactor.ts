@@ -26,7 +26,7 @@ export class AutoCompactor {
     clearInterval(this.#timer);
   }
 
-  /** Never rejects. */
+  /** Proposes a compaction if one is due. Never rejects. */
   async #run(): Promise<void> {
     const engine = this.#engine;
     const mode = this.#mode;

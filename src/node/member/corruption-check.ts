@@ -157,7 +157,7 @@ export class CorruptionCheck {
     this.#log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
   }
 
-  /** Compares one hash. @returns Whether the result makes older hashes irrelevant. */
+  /** Compares one hash with those of the peers. Returns true if the result makes older hashes irrelevant. */
   async #isSettled(hash: CompactionHash): Promise<boolean> {
     const { revision } = hash;
     const peers = await this.#peers(revision);

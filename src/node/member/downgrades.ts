@@ -30,7 +30,7 @@ export class Downgrades implements DowngradePort {
   }
 
   async downgrade(action: number, version: string): Promise<string> {
-    // The downgrade itself may change the version that this member presents.
+    // Read this first, because the downgrade itself may change the version that this member presents.
     const isSince36 = isAtLeast(this.#engine.serverVersion, "3.6");
     switch (action) {
       case DowngradeAction.validate:
@@ -48,7 +48,7 @@ export class Downgrades implements DowngradePort {
     return isSince36 ? majorMinor(this.#clusterVersion()) : this.#clusterVersion();
   }
 
-  /** Warns at start-up, where etcd would refuse to start. */
+  /** Warns at start-up if a downgrade to a version before 3.5 is enabled. etcd 3.5 would not start in that state. */
   warnIfEnabled(): void {
     const { isEnabled, targetVersion } = this.#engine.replica.downgrade;
     if (!isEnabled || isAtLeast(targetVersion, "3.5")) return;
@@ -72,7 +72,7 @@ export class Downgrades implements DowngradePort {
     }
   }
 
-  /** @returns The target version. @throws RpcError */
+  /** Checks that a downgrade to this version is possible, and returns the parsed version. @throws RpcError */
   async #validate(text: string): Promise<Version> {
     const target = parseVersion(text) ?? parseVersion(`${text}.0`);
     if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
@@ -95,7 +95,7 @@ export class Downgrades implements DowngradePort {
     }
   }
 
-  /** @returns False if no downgrade was enabled. */
+  /** Cancels the downgrade. Returns false if none was enabled. */
   async #cancel(): Promise<boolean> {
     await this.#engine.linearize();
     if (!this.#engine.replica.downgrade.isEnabled) return false;
@@ -104,7 +104,10 @@ export class Downgrades implements DowngradePort {
     return true;
   }
 
-  /** An unknown request in the log crashes etcd 3.4 on every start. */
+  /**
+   * Throws if the cluster may have an etcd 3.4 member, which would crash on every start with a downgrade request in its
+   * log.
+   */
   #refuseWithOldMembers(): void {
     const { replica, serverVersion } = this.#engine;
     if (mayHaveOldMembers(replica.cluster.version))

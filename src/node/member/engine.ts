@@ -172,10 +172,11 @@ export class Engine extends ReplicaView implements V3NodePort {
     if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
     this.#scheduleTurn();
     const ticket = this.replica.requests.proposeV3(kind, request, caller);
-    // A response has the same kind as its request.
+    // The cast is safe, because a response has the same kind as its request.
     const responded = this.#answers.responded(ticket) as Promise<V3Responses[K]>;
     if (kind !== "compaction") return responded;
-    // Every member starts a thread for a compaction's hash. Waiting for ours makes the client pay for that work.
+    // Every member starts a thread to compute a compaction's hash. Delay the response until our hash is stored, so that
+    // a client cannot request compactions faster than they are hashed.
     return responded.then((response) => this.database.hashes.stored().then(() => response));
   }
 
@@ -191,7 +192,7 @@ export class Engine extends ReplicaView implements V3NodePort {
     return this.#waits.wait(index, timeoutMs);
   }
 
-  /** @throws ApiError */
+  /** Proposes a membership change, and resolves when it is applied. @throws ApiError */
   async changeMembers(change: Pick<ConfChangeV1, "type" | "nodeId" | "context">): Promise<void> {
     await this.#request((replica) => replica.requests.proposeConfChange(change));
   }
@@ -396,8 +397,8 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   /**
-   * Whether no client has read a key since the last call, and no client holds a lease. A lease would expire while its
-   * keep-alives wait for a stalled disk.
+   * Whether the member only serves writes, so that a write may block the event loop: no client has read a key since the
+   * last call, and none holds a lease. A lease could expire while its keep-alives wait for a stalled disk.
    */
   #isWritingAlone(): boolean {
     const { v3, store } = this.replica;

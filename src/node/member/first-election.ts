@@ -23,11 +23,11 @@ export interface FirstElectionOptions {
   readonly signal: AbortSignal;
 }
 
-/** Never rejects. */
+/** Campaigns at once or advances the election clock, as soon as that is safe. Never rejects. */
 export async function hastenFirstElection(options: FirstElectionOptions): Promise<void> {
   const { engine, memberId, electionTicks, mayAdvance, isActive, signal } = options;
   const { replica } = engine;
-  // The only voter cannot disrupt another leader.
+  // A single voter can campaign at once, because there is no other leader to disrupt.
   const { voters } = replica.status().config;
   if (voters.length === 1 && voters[0] === memberId) {
     engine.campaign();
@@ -67,6 +67,6 @@ function isFirstOfNewCluster(
   );
 }
 
-/** At least 5, because the flags are rejected otherwise. */
+/** Returns the election timeout in heartbeats. It is at least 5, because the flags are rejected otherwise. */
 export const electionTicksOf = ({ electionMs, heartbeatMs }: NodeConfig): number =>
   Math.trunc(electionMs / heartbeatMs);

@@ -43,7 +43,9 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     this.#options = options;
   }
 
-  /** The usual case avoids the retry loop and its promises, because a leader may renew very many leases. */
+  /**
+   * Renews a lease. The usual case avoids the retry loop and its promises, because a leader may renew very many leases.
+   */
   leaseKeepAlive(id: bigint): Promise<number> {
     const { engine } = this.#options;
     const deadline = performance.now() + engine.requestTimeoutMs;
@@ -157,8 +159,8 @@ export class LeaseService implements LeasePort, LeaseKeeper {
   }
 
   /**
-   * A deposed leader that has not noticed yet must not renew leases. Renewals that share a read index share this check.
-   * Never rejects.
+   * Confirms the leadership with a read index, because a deposed leader that has not noticed yet must not renew leases.
+   * Renewals that share a read index share this check. Never rejects.
    */
   #checkLeadership(): Promise<Undecided | undefined> {
     const read = this.#options.engine.linearize();
@@ -182,7 +184,7 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     }
   }
 
-  /** Without this, a new leader would restore the remaining TTL from before the renewal. */
+  /** Clears a lease's checkpoint. Otherwise a new leader would restore the remaining TTL from before the renewal. */
   async #clearCheckpoint(id: bigint): Promise<boolean> {
     try {
       await this.#options.engine.propose("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] });

@@ -22,7 +22,7 @@ import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
 const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
 const HEADER_COUNT_MAX = 2000;
 
-/** Go's server has no such timeouts. A client that exceeds them is broken or hostile. */
+/** Go's server has no such timeouts, but only a broken or hostile client exceeds them. */
 const CLIENT_LIMITS: Omit<ListenerLimits, "connectionsMax"> = {
   headerBytesMax: HEADER_BYTES_MAX,
   headerCountMax: HEADER_COUNT_MAX,
@@ -112,9 +112,9 @@ export function planClientListeners(
 const flagOf = (httpOnly: boolean): string => (httpOnly ? "listen-client-http-urls" : "listen-client-urls");
 
 /**
- * Opens all of `--listen-client-urls` and `--listen-client-http-urls`, or none. With the latter, the former serve gRPC
- * only.
- * @throws UsageError as `planClientListeners`; EnvironmentError for an address that cannot be listened on.
+ * Opens all listeners of `--listen-client-urls` and `--listen-client-http-urls`, or none if one fails. If the second
+ * flag is set, the URLs of the first serve only gRPC.
+ * @throws UsageError from `planClientListeners`, or EnvironmentError if it cannot listen on an address.
  */
 export async function openClientListeners(
   config: ListenersConfig,
@@ -140,8 +140,8 @@ export async function openClientListeners(
 }
 
 /**
- * Opens all of `--listen-peer-urls`, or none; each read and each write has its deadline.
- * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
+ * Opens all listeners of `--listen-peer-urls`, or none if one fails. Each read and write on them has a deadline.
+ * @throws UsageError for an https URL without a certificate, or EnvironmentError if it cannot listen on an address.
  */
 export async function openPeerListeners(
   config: ListenersConfig,
@@ -167,8 +167,8 @@ export async function openPeerListeners(
 }
 
 /**
- * Opens all of `--listen-metrics-urls`, or none.
- * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
+ * Opens all listeners of `--listen-metrics-urls`, or none if one fails.
+ * @throws UsageError for an https URL without a certificate, or EnvironmentError if it cannot listen on an address.
  */
 export async function openMetricsListeners(
   config: ListenersConfig,
@@ -188,13 +188,16 @@ export async function openMetricsListeners(
   );
 }
 
-/** etcd's texts, written out so that a search finds them. */
+/** etcd's log messages, written out in full so that a search of the code finds them. */
 const REJECTED = {
   client: "rejected connection on client endpoint",
   peer: "rejected connection on peer endpoint",
 } as const;
 
-/** Descriptors belong to the whole process. A count for each listener would let two of them use up the reserve. */
+/**
+ * All listeners of one kind share a count, because file descriptors are limited per process. With separate counts, two
+ * listeners could use up the reserve.
+ */
 const CONNECTIONS = { client: new OpenConnections(), peer: new OpenConnections() };
 
 /** The options that all listeners of one kind share. */
@@ -215,7 +218,10 @@ function commonOptions(
   };
 }
 
-/** @throws UsageError with the text `refusal` for an https URL without a certificate. */
+/**
+ * Returns the listener options for one URL.
+ * @throws UsageError with `noCertificateMessage` for an https URL without a certificate.
+ */
 function urlOptions(flag: string, url: ListenUrl, { server }: TlsSide, refusal: string, advice?: string) {
   const secure = isSecure(url);
   if (secure && server === undefined) throw new UsageError(refusal, { advice });

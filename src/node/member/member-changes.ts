@@ -152,7 +152,6 @@ export class MemberChanges implements ClusterPort {
   }
 }
 
-/** @throws RpcError */
 function throwIfRefused(result: PromoteResult): void {
   if (result.type !== "promoted") throw refusalOf(result);
 }

@@ -18,7 +18,7 @@ export class MemberReports {
   #peers: Promise<Reports> = Promise.resolve(new Map());
   #staleAt = 0;
 
-  /** @param ask Settles within a time limit. */
+  /** @param fetchReport Must settle within a time limit. */
   constructor(node: Source, ask: (peerUrl: string) => Promise<PeerReport>) {
     this.#node = node;
     this.#ask = ask;

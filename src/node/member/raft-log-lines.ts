@@ -3,8 +3,8 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { RaftLogger } from "#raft/raft-logger.ts";
 
 /**
- * Raft logs this whenever two writes overlap: each covers all unstable entries, and the first has already confirmed
- * them. It is only useful for debugging.
+ * Raft logs this whenever two writes overlap, because each write covers all unstable entries and the first has already
+ * confirmed them. The line is only useful for debugging.
  */
 const CONFIRMED_TWICE = /^entry at index \d+ missing from unstable log; ignoring$/;
 

@@ -108,7 +108,7 @@ export class Services {
   }
 }
 
-/** The alarm names no member, because a mismatch does not show which side is corrupt. */
+/** Raises the CORRUPT alarm without naming a member, because a mismatch does not show which side is corrupt. */
 function raiseCorruptAlarm(engine: Engine, log: Logger): void {
   const alarm = { action: AlarmAction.activate, memberId: 0n, alarm: AlarmType.corrupt };
   engine.propose("alarm", alarm).catch((error: unknown) => {

@@ -43,7 +43,10 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-/** @throws EnvironmentError if the data directory is unusable; RefusedError if bootstrapping fails. */
+/**
+ * Opens the data directory and starts the member.
+ * @throws EnvironmentError if the data directory is unusable; RefusedError if bootstrapping fails.
+ */
 export async function startNode(options: StartOptions): Promise<RunningNode> {
   const data = await openData({ ...options, v3: v3Options(options.config, options.tokens) });
   try {
@@ -63,7 +66,7 @@ async function runNode(options: StartOptions, data: MemberData): Promise<Running
     const members = engine.members.length > 0 ? engine.members : readMembers(engine.machine.backend);
     await services.corruptionCheck.initial(members);
   }
-  // The existing members need responses before the local log lists them.
+  // A joining member must be able to respond to the existing members before its own log lists them.
   if (data.isJoining)
     for (const { id, peerUrls } of data.initialMembers) engine.transport.addRemote(id, peerUrls);
   engine.start();
@@ -157,7 +160,7 @@ function restoreReplica(options: StartOptions, data: MemberData, transport: Peer
   });
 }
 
-/** @param engine A function, because the transport is created before the engine. */
+/** Connects the transport to the engine. @param engine A function, because the transport is created first. */
 function peerSink(engine: () => Engine, data: MemberData): PeerSink {
   return {
     deliver: (m) => engine().input((replica) => replica.step(m)),

@@ -1,6 +1,6 @@
 /**
- * The Raft clock. After a pause of the process it skips the missed ticks, and ticks once when the queued messages have been
- * read. A heartbeat among them then prevents an election.
+ * The Raft clock. If the process was paused, it skips the missed ticks and ticks only once, after the queued messages
+ * have been read. A queued heartbeat can then prevent a needless election.
  */
 
 /** A tick is late after this many intervals. */

@@ -52,7 +52,7 @@ export class V2Port extends ReplicaView implements NodePort {
     const { versions } = this.replica;
     if (!versions.allowsV2) return Promise.reject(v2Refusal(versions));
     if (versions.needsUnknownVoter) return Promise.reject(new ApiError("noLeader", "etcdserver: no leader"));
-    // Other members may be connected to an etcd that this one has not heard from.
+    // Check all members' versions too, because the cluster may have a newer etcd that this member has not heard from.
     const checking = this.#support.check();
     if (checking === undefined) return this.#engine.proposeV2(request, timeoutMs);
     return checking.then(() => this.#engine.proposeV2(request, timeoutMs));

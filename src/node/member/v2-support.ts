@@ -34,7 +34,8 @@ export class V2Support {
   }
 
   /**
-   * Call before each proposal. Only the first fetch delays proposals.
+   * Checks that no member would crash on a v2 proposal. Call before each proposal. Only the first fetch delays
+   * proposals.
    * @returns Undefined if the proposal can proceed now, or else a promise that may reject with ApiError endsMembers.
    */
   check(): Promise<void> | undefined {

@@ -12,7 +12,7 @@ import type { V3Machine } from "../state/v3-machine.ts";
 export interface WriteListener {
   /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */
   written(write: DiskWrite, v3: V3Machine | undefined): void;
-  /** @param seconds How long the snapshot file took to write. */
+  /** Called when a local snapshot is saved. @param seconds How long its file took to write. */
   saved(snapshot: Snapshot, seconds: number): void;
   /** Called at most once. Nothing can be written afterwards. */
   failed(error: unknown): void;
@@ -42,7 +42,7 @@ export class WriteQueue {
     this.#listener = listener;
   }
 
-  /** @param isAlone See `Wal.append`. */
+  /** Writes to the WAL, or queues the write behind a received snapshot. @param isAlone See `Wal.append`. */
   write(write: DiskWrite, isAlone = false): void {
     if (this.#blocked !== undefined) this.#blocked.push(write);
     else if (write.snapshot === undefined) this.#append(write, isAlone);
@@ -107,8 +107,9 @@ export class WriteQueue {
     await this.#folder.save(snapshot);
     const seconds = (performance.now() - start) / 1000;
     if (index < this.#received.index) {
-      // A received snapshot has overtaken this one. etcd 3.7 starts from the last mark in the log, so an older mark must
-      // not follow it. The log before it may be released only when the received snapshot can replace it.
+      // A newer snapshot has arrived from the leader, so do not mark this one in the log: etcd 3.7 starts from the last
+      // mark, which must be the newest. Wait until the received snapshot is stored, because only then may the log be
+      // released.
       await this.#received.stored;
     } else {
       await this.#wal.mark(snapshot);

@@ -29,7 +29,10 @@ export class ClusterFile {
     }
   }
 
-  /** @returns undefined if the file does not exist. @throws EnvironmentError if it is unreadable or has no URLs. */
+  /**
+   * Returns the stored peer URLs, or undefined if the file does not exist.
+   * @throws EnvironmentError if it is unreadable or has no URLs.
+   */
   read(): readonly string[] | undefined {
     try {
       const text = readFileSync(this.path, "utf8");

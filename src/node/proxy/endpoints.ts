@@ -5,7 +5,9 @@ import type { Logger } from "#lib/log/logger.ts";
 import { timerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
 
-/** With a refresh interval of this or more, a proxy without endpoints asks again every second. */
+/**
+ * If the refresh interval is at least this long, a proxy that has no available endpoint refreshes every second instead.
+ */
 const DEFAULT_REFRESH_MS = 30_000;
 const WITHOUT_ENDPOINTS_MS = 1_000;
 
@@ -115,7 +117,7 @@ class WatchedEndpoint {
   }
 }
 
-/** etcd's text for a request that none of these endpoints has taken. */
+/** Returns etcd's message for a request to which none of these endpoints responded. */
 export function noResponseText({ length }: readonly Endpoint[]): string {
   return length === 0
     ? "zero endpoints currently available"

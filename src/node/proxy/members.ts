@@ -17,7 +17,7 @@ export interface MembersOptions {
   readonly logger: Logger;
 }
 
-/** @returns a function that fetches the sorted client URLs, or undefined if no member responds. */
+/** Returns a function that fetches the sorted client URLs. It resolves to undefined if no member responds. */
 export function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
   const { file, tls, dialTimeoutMs, logger } = options;
   let { peerUrls } = options;

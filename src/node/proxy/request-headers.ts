@@ -55,13 +55,13 @@ export function requestHeaders({
   return ["Host", host ?? endpointHost, ...passed];
 }
 
-/** Drops the hop-by-hop headers (RFC 9110 §7.6.1). @returns names and values in turn, as Node's `rawHeaders`. */
+/** Drops the hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
 export function responseHeaders(rawHeaders: RawHeaders): string[] {
   const dropped = new Set([...HOP_BY_HOP, ...namedByConnection(rawHeaders)]);
   return pairs(rawHeaders).flatMap(([name, value]) => (dropped.has(name.toLowerCase()) ? [] : [name, value]));
 }
 
-/** The Connection header lists further hop-by-hop headers. */
+/** Returns the names in the Connection header, which are also hop-by-hop headers. */
 function namedByConnection(rawHeaders: RawHeaders): string[] {
   return pairs(rawHeaders)
     .filter(([name]) => name.toLowerCase() === "connection")

@@ -19,7 +19,10 @@ import type { ProxyMetrics } from "./metrics.ts";
 import { requestHeaders, responseHeaders } from "./request-headers.ts";
 import type { Outbound, Upstream } from "./upstream.ts";
 
-/** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */
+/**
+ * The size limit for a request body. It is well above etcd's default of 1.5 MiB (`--max-request-bytes`), which is a
+ * third more through the JSON gateway.
+ */
 export const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface ReverseOptions {
@@ -40,7 +43,10 @@ export function createForward(options: ReverseOptions): Forward {
   const { endpoints, metrics, logger } = options;
   const info = throttledLog((msg, fields) => logger.info(msg, fields));
 
-  /** @returns the first response of any status, or undefined if all members fail or the client disconnects. */
+  /**
+   * Tries each endpoint in turn. Returns the first response, whatever its status, or undefined if all members fail or
+   * the client disconnects.
+   */
   const sendToAny = async (
     available: readonly Endpoint[],
     outboundTo: (endpoint: Endpoint) => Outbound,
@@ -102,13 +108,14 @@ function proxyError(status: number, message: string): ApiResponse {
 }
 
 /**
- * Reads the whole body, because it may have to be sent again to another member. The slow-client budget limits all bodies
- * together. @returns the response to send if that fails.
+ * Reads the whole body, because it may have to be sent again to another member. The slow-client budget limits the total
+ * size of all bodies.
+ * @returns The body, or an error response if it is too long or cannot be read.
  */
 async function readRequestBody(incoming: IncomingMessage): Promise<Buffer | ApiResponse> {
   const body = new BodyBuffer();
   try {
-    // A request that is too long is not destroyed, because it still gets a response.
+    // Do not destroy the request if its body is too long, because the client must still get a response.
     for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       body.push(chunk);
       if (body.length > BODY_BYTES_MAX)
@@ -164,7 +171,7 @@ async function relayResponse(
   try {
     outgoing.writeHead(response.statusCode ?? 0, response.statusMessage ?? "", headers);
   } catch {
-    // Node parses some headers that it refuses to send.
+    // Node parses some headers that it then considers invalid to send.
     response.destroy();
     outgoing.destroy();
     return;

@@ -34,8 +34,9 @@ export interface Proxy {
 const PROXY_FOLDER = "proxy";
 
 /**
- * @param findPeers Finds the peer URLs from the flags. It is called only without a cluster file, because the discovery
- *   token may have expired since the first start.
+ * Finds the members and opens the client listeners.
+ * @param findPeers Finds the peer URLs from the flags. It is called only if there is no cluster file, because the
+ * discovery token may have expired since the first start.
  * @throws UsageError, EnvironmentError, or the error of `findPeers`.
  */
 export async function startProxy(
@@ -108,7 +109,7 @@ export async function startProxy(
   }
 }
 
-/** etcd's proxy reports a truncated body as its own failure. */
+/** Builds the response to a malformed request. Like etcd's proxy, it reports a truncated body with status 500. */
 function refusalOf(reason: RefusalReason): HttpRefusal {
   if (reason !== "cutShort") return plainRefusal(reason);
   return {

@@ -16,7 +16,7 @@ import {
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { holdToDeadlines } from "#wire/server/deadlines.ts";
 
-/** Per member. */
+/** The limit on idle connections to each member. */
 const IDLE_CONNECTIONS_MAX = 128;
 /** The defaults of Go's HTTP transport. */
 const IDLE_MS = 90_000;
@@ -51,7 +51,7 @@ export class Upstream {
     this.#http1 = {
       ...offering("http/1.1"),
       headerBytesMax: HEADER_BYTES_MAX,
-      // As in Go, the read deadline also applies to idle connections.
+      // Like Go, apply the read deadline to idle connections as well.
       onConnect: (socket) => holdToDeadlines(socket, { writeMs, readMs, reading: () => true }),
     };
   }
@@ -63,7 +63,7 @@ export class Upstream {
     try {
       return await finishRequest(request, body);
     } catch (error) {
-      // A member that has just closed an idle connection may still be healthy.
+      // Retry once on a new connection: a member that has just closed an idle connection may still be healthy.
       const code = codeOf(error);
       if (!request.reusedSocket || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
       return finishRequest(startRequest({ ...options, pool: undefined }), body);

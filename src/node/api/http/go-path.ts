@@ -16,7 +16,10 @@ export interface RequestTarget {
 
 const ABSOLUTE = /^[a-z][a-z0-9+.-]*:\/\/([^/?]*)/i;
 
-/** @returns undefined if the target has an invalid escape, or is neither a path nor a URL. */
+/**
+ * Splits a request target into path, query and host.
+ * @returns undefined if the target has an invalid escape, or is neither a path nor a URL.
+ */
 export function parseTarget(target: string): RequestTarget | undefined {
   const host = target.startsWith("/") ? undefined : ABSOLUTE.exec(target);
   const text = host === undefined || host === null ? target : target.slice(host[0].length);

@@ -49,7 +49,7 @@ export function parameterValues(query: string, name: string): readonly string[] 
     .filter((value) => value !== undefined);
 }
 
-/** The body's parameters and error take precedence over the query's. */
+/** Merges the parameters of a body and a query. The body's parameters and error take precedence. */
 export function joinParameters(body: Parameters, query: Parameters): Parameters {
   if (body.values.size === 0 && body.error === undefined) return query;
   if (query.values.size === 0 && query.error === undefined) return body;
@@ -68,14 +68,17 @@ function unescapeQuery(text: string): string | BrokenEscape {
   return unescapePercent(text.includes("+") ? plusToSpace(text) : text, text);
 }
 
-/** Works on bytes, because `replaceAll` allocates for each of what may be millions of matches. */
+/** Works on bytes, because a form may contain millions of plus signs and `replaceAll` allocates for each match. */
 function plusToSpace(text: string): string {
   const bytes = utf8Encode(text);
   for (let at = 0; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
   return utf8Decode(bytes);
 }
 
-/** Invalid UTF-8 becomes U+FFFD. @param original The text that an error message quotes. */
+/**
+ * Decodes percent escapes. Invalid UTF-8 becomes U+FFFD.
+ * @param original The text that an error message quotes.
+ */
 export function unescapePercent(text: string, original = text): string | BrokenEscape {
   if (!text.includes("%")) return text;
   const broken = BROKEN_ESCAPE.exec(text);

@@ -46,7 +46,7 @@ export class JsonSplitter {
   #isInString = false;
   #isEscaped = false;
 
-  /** @param valuesMax A top-level value that contains more values is rejected: each costs its reader an allocation. */
+  /** @param valuesMax How many values a top-level value may contain. Each costs an allocation when it is parsed. */
   constructor(valuesMax = Number.POSITIVE_INFINITY) {
     this.#valuesMax = valuesMax;
   }
@@ -90,7 +90,7 @@ export class JsonSplitter {
     return -1;
   }
 
-  /** @returns The position of the closing quote, or the end of the piece. */
+  /** Skips the rest of a string. Returns the position of its closing quote, or the end of the piece. */
   #skipString(bytes: Uint8Array, from: number): number {
     let at = this.#isEscaped ? from + 1 : from;
     for (; at < bytes.length; at += 1) {

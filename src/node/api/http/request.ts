@@ -41,7 +41,7 @@ export class BodyLostError extends Error {
   }
 }
 
-/** A chain of certificates is not followed further than this. */
+/** The maximum number of certificates that are read from a client's chain. */
 const CHAIN_LENGTH_MAX = 16;
 
 export class IncomingRequest implements ApiRequest {
@@ -125,14 +125,20 @@ export class IncomingRequest implements ApiRequest {
 /** The size limit for the JSON bodies of the v2 API: members, users, roles and the log level. */
 const JSON_BYTES_MAX = 1024 * 1024;
 
-/** @returns undefined if the body is longer than `JSON_BYTES_MAX`. @throws BodyLostError */
+/**
+ * Reads the body of a JSON request.
+ * @returns undefined if the body is longer than `JSON_BYTES_MAX`.
+ * @throws BodyLostError
+ */
 export function readJsonBody(request: ApiRequest): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
     request.readBody(JSON_BYTES_MAX, resolve, reject);
   });
 }
 
-/** The socket of an HTTP/2 request is a stand-in, so this tests a property instead of the class. */
+/**
+ * Tests a property instead of using `instanceof`, because the socket of an HTTP/2 request is not a real `TLSSocket`.
+ */
 export function isEncrypted(socket: Socket | TLSSocket): socket is TLSSocket {
   return "encrypted" in socket && socket.encrypted;
 }

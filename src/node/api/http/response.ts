@@ -22,7 +22,7 @@ export interface LongResponse {
   readonly heldBytes?: () => number;
   readonly status: number;
   readonly headers: HeaderList;
-  /** Pieces are generated only as fast as the client reads them. An empty piece only ends a step. */
+  /** The parts of the body, generated only as fast as the client reads. An empty piece lets other work run. */
   readonly pieces: Iterator<string, void, void>;
 }
 
@@ -36,7 +36,10 @@ export interface StreamResponse {
 }
 
 export interface StreamSink {
-  /** @returns False if the client reads too slowly. The `onDrained` listener is called when it has caught up. */
+  /**
+   * Sends text.
+   * @returns False if the client reads too slowly. The `onDrained` listener is called when it has caught up.
+   */
   write(text: string): boolean;
   end(text: string): void;
   onDrained(drained: () => void): void;
@@ -69,7 +72,10 @@ export function notFound(): ApiResponse {
   return plainError(404, "404 page not found");
 }
 
-/** Like Go, includes an HTML body only for GET. @param path The decoded target path. */
+/**
+ * Builds a 301 response. Like Go, it includes an HTML body only for GET.
+ * @param path The decoded target path.
+ */
 export function redirect(method: string, path: string, query: string): ApiResponse {
   const location = locationOf(path, query);
   const isRead = method === "GET" || method === "HEAD";

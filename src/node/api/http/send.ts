@@ -86,7 +86,9 @@ export function whenRoom(outgoing: ServerResponse, bytes: number, extra: HeaderL
   whenClosed(outgoing, () => reservation.release());
 }
 
-/** Undefined for a connection outside the slow-client budget. */
+/**
+ * Returns the client's account in the slow-client budget, or undefined if the budget does not cover this connection.
+ */
 export function accountOfRequest({ socket }: IncomingMessage): Account | undefined {
   return Http1Meter.of(socket)?.account;
 }
@@ -119,7 +121,10 @@ export function sendBadRequest(outgoing: ServerResponse): void {
   outgoing.end(body);
 }
 
-/** @returns Whether a redirect to the cleaned path was sent, as Go's `ServeMux` does. */
+/**
+ * Redirects to the cleaned path if it differs from the requested path, as Go's `ServeMux` does.
+ * @returns Whether a redirect was sent.
+ */
 export function redirectIfUnclean(
   outgoing: ServerResponse,
   { path, query }: RequestTarget,

@@ -15,15 +15,21 @@ export interface Content {
 
 /** A value with more characters is truncated and cannot be edited. */
 const SHOWN_MAX = 16_000;
-/** Bytes of HTML for the value or the rows of one page. A value is truncated here, and a listing goes on at the next page. */
+/**
+ * The bytes of HTML that the value or the rows of one page may take. A longer value is truncated, and a longer listing
+ * continues on the next page.
+ */
 const HTML_BYTES_MAX = 30_000;
-/** Bytes that are shown of a binary value. */
+/** How many bytes of a binary value are shown. */
 const DUMPED_MAX = 1024;
-/** Each link to a parent folder repeats the path before it, so only this many of the nearest folders get one. */
+/**
+ * How many of the nearest parent folders get a link. The number is limited because each link repeats the folder's whole
+ * path.
+ */
 const CRUMBS_MAX = 12;
 /** A folder with a longer path gets no link. */
 const CRUMB_LENGTH_MAX = 512;
-/** Characters that a listing shows of a key that is too long to open. */
+/** If a key is too long to open, a listing shows this many of its characters. */
 const LONG_KEY_SHOWN = 100;
 
 /** Lists as many entries as fit into a page, and links to the rest. @param folder A key prefix, or "" for all keys. */
@@ -71,7 +77,11 @@ function bytesOf(markup: Markup): number {
   return Buffer.byteLength(String(markup));
 }
 
-/** @param isRaw Shows JSON as it is stored. @param note The reason why a change was not saved. */
+/**
+ * Renders the page of a single key.
+ * @param isRaw Shows JSON as it is stored.
+ * @param note The reason why a change was not saved.
+ */
 export function keyPage(view: KeyView, mayWrite: boolean, isRaw: boolean, note?: string): Content {
   const { key, value, facts, revision } = view;
   const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
@@ -85,7 +95,10 @@ ${mayWrite ? html`<form method="post"><details id="deletion"><summary>Delete thi
   };
 }
 
-/** @param hidden The hidden fields of the form that saves the value, or undefined if the page is read-only. */
+/**
+ * Renders a value as a hex dump, as text, or in a form for editing.
+ * @param hidden The hidden fields of the form that saves the value, or undefined if the page is read-only.
+ */
 function valueOf({ key, value }: KeyView, isRaw: boolean, hidden: Markup | undefined): Markup {
   const cut = html`<p class="hint">Value truncated. Read all of it with <code>quorate ctl get</code>.</p>`;
   const text = textOfValue(value);

@@ -19,7 +19,7 @@ export interface KeyEntry {
 
 export interface Level {
   readonly entries: readonly (FolderEntry | KeyEntry)[];
-  /** The number of keys on all pages, counted like those of a folder. */
+  /** The number of keys under the prefix, at any depth and on all pages, if the API can count them cheaply. */
   readonly count: number | undefined;
   /** The start of the next page, if there is one. */
   readonly next: string | undefined;
@@ -36,7 +36,11 @@ export interface KeyView {
 
 /** Every method may throw KeysRefusal. */
 export interface Keys {
-  /** @param folder A key prefix, or "" for all keys. @param from The previous page's `next`, or "". */
+  /**
+   * Lists one page of a folder.
+   * @param folder A key prefix, or "" for all keys.
+   * @param from The previous page's `next`, or "".
+   */
   level(folder: string, from: string): Promise<Level>;
   find(key: string): Promise<KeyView | undefined>;
   /**
@@ -47,10 +51,10 @@ export interface Keys {
   change(key: string, revision: number, value: string | undefined): Promise<boolean>;
 }
 
-/** The most entries per page. */
+/** The maximum number of entries on a page. */
 export const LEVEL_MAX = 50;
 
-/** A key with more characters is listed in part, and cannot be opened or changed on a page. */
+/** A key with more characters is truncated in listings, and cannot be opened or changed in the browser. */
 export const KEY_LENGTH_MAX = 4096;
 
 export class KeysRefusal extends Error {

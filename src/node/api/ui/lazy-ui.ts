@@ -28,7 +28,11 @@ export class LazyUi {
     this.#sample();
   }
 
-  /** @param v2 Undefined if the v2 API is disabled. @param extra Headers that are added to every response. */
+  /**
+   * Serves a request under `/ui/`.
+   * @param v2 Undefined if the v2 API is disabled.
+   * @param extra Headers that are added to every response.
+   */
   handle(
     incoming: IncomingMessage,
     outgoing: ServerResponse,

@@ -1,6 +1,7 @@
 /**
- * Lists v3 keys one level at a time, with `/` as the separator. A folder of any size costs two range requests: one finds
- * it, and one has the index count its keys. The next request starts after the folder's last key.
+ * Lists v3 keys one level at a time, with `/` as the separator. A folder of any size costs two range requests: the
+ * first finds the folder, and the second counts its keys in the index. The listing then continues after the folder's
+ * last key.
  */
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
@@ -27,7 +28,11 @@ const READ_BYTES_MAX = 16_000_000;
 
 type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
 
-/** @param prefix A latin1 string, or "" for all keys. @param from The previous page's `next`, or "". */
+/**
+ * Lists up to `limit` keys and folders directly below a prefix.
+ * @param prefix A latin1 string, or "" for all keys.
+ * @param from The previous page's `next`, or "".
+ */
 export async function listLevel(
   range: ReadRange,
   prefix: string,
@@ -61,7 +66,7 @@ export async function listLevel(
   }
 }
 
-/** @param prefix A latin1 string, or "" for all keys. */
+/** Counts the keys with a prefix. @param prefix A latin1 string, or "" for all keys. */
 export async function countKeys(range: ReadRange, prefix: string): Promise<number> {
   const key = bytesOfLatin1(prefix === "" ? "\0" : prefix);
   return (await range({ key, rangeEnd: prefixEnd(bytesOfLatin1(prefix)), countOnly: true })).count;

@@ -15,7 +15,10 @@ export interface UiSession {
   readonly commonName: string | undefined;
 }
 
-/** @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide. */
+/**
+ * Identifies the user by the session cookie, or else by the client certificate.
+ * @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide.
+ */
 export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSession {
   const [commonName] = new IncomingRequest(incoming).certificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
@@ -26,7 +29,7 @@ export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSessi
     : { user, token, commonName };
 }
 
-/** Returns the Set-Cookie value, which scripts and other sites cannot use. An empty token ends the session. */
+/** Returns the Set-Cookie value. Scripts and other sites cannot use the cookie. An empty token ends the session. */
 export function sessionCookie(
   incoming: IncomingMessage,
   clusterId: bigint,

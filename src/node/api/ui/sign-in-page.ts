@@ -5,7 +5,11 @@ import { banner, verdict } from "#wire/web/status.ts";
 import { textOfKey } from "./key-text.ts";
 import { addressOf, type Content } from "./keys-page.ts";
 
-/** @param returnTo The relative URL to open after signing in. @param rejection Why the last attempt failed. */
+/**
+ * Renders the sign-in form.
+ * @param returnTo The relative URL to open after signing in.
+ * @param failure Why the last attempt failed.
+ */
 export function signInPage(returnTo: string, refusal?: string, name = ""): Content {
   return {
     title: "Sign in",
@@ -15,7 +19,10 @@ ${refusal === undefined ? html`<p class="hint">Authentication is enabled. Sign i
   };
 }
 
-/** @param permissions The user's permissions, if they are known. */
+/**
+ * Renders "Permission denied", with links to the keys that the user may read.
+ * @param permissions The user's permissions, if they are known.
+ */
 export function deniedPage(user: string, permissions: readonly Permission[] = []): Content {
   const readable = permissions.filter(({ permType }) => permType !== PermissionType.write);
   const title = "Permission denied";

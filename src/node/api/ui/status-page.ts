@@ -142,7 +142,7 @@ function rowOf(member: Member, view: StatusView): Markup {
   const [url] = clientUrls;
   const isOwn = id === node.memberId;
   const { etcd, quorate } = reports.get(id) ?? {};
-  // A real etcd has no pages.
+  // A member that runs the real etcd has no web UI to link to.
   const hasPage = url?.startsWith("http") === true && (etcd === undefined || quorate !== undefined);
   const name = hasPage && !isOwn ? html`<a href="${url}/ui/">${nameOf(node, id)}</a>` : nameOf(node, id);
   const note = isOwn ? "this member" : member.isLearner ? "does not vote" : "";
@@ -159,7 +159,10 @@ function roleOf({ id, name, isLearner }: Member, node: NodePort): Markup {
   return id === node.leader ? badge("leader", "Leader") : badge("good", "Follower");
 }
 
-/** Only the leader knows how many committed entries a member lacks, and a real etcd does not tell. */
+/**
+ * Renders how many committed entries a member lacks. Only the leader knows this, so the lag is unknown if the leader is
+ * a real etcd, which does not report it.
+ */
 function lagOf(id: bigint, { node, reports }: StatusView): Markup {
   const lag = reports.get(node.leader)?.lags[formatId(id)];
   if (lag === undefined || (lag === 0 && !node.isConnected(id)))

@@ -257,7 +257,7 @@ export class Ui {
     return this.#page(c, this.#withLeaderBanner(content), { status: code });
   }
 
-  /** Responds to a rejection with a sign-in prompt, or with the list of keys that the user may read. */
+  /** Turns a `KeyAccessError` into an error page, a sign-in prompt, or a list of the keys that the user may read. */
   async #explain(c: UiContext, api: "keys" | "v2", error: unknown): Promise<Response> {
     if (!(error instanceof KeysRefusal)) throw error;
     if (error.reason === "failed")
@@ -280,7 +280,7 @@ export class Ui {
   }
 }
 
-/** Every user may read their own roles and the permissions of those roles. */
+/** Lists a user's permissions. Every user may read their own roles and the permissions of those roles. */
 async function permissionsOf(client: InProcessClient, name: string): Promise<readonly Permission[]> {
   const { roles } = await client.call(Auth.UserGet, { name });
   const permissions: Permission[] = [];

@@ -18,8 +18,8 @@ export interface V2Access {
 }
 
 /**
- * Like the API, cleans each key before authorizing it. A key with `..` could otherwise escape the user's permissions, or
- * the clients' part of the store.
+ * Like the v2 API, this class cleans each key before authorizing it. A key with `..` could otherwise bypass the user's
+ * permissions, or reach the store's internal keys.
  */
 export class V2Keys implements Keys {
   readonly #node: NodePort;

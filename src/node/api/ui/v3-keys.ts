@@ -71,7 +71,10 @@ export class V3Keys implements Keys {
     };
   }
 
-  /** Asks for one lease at a time, so that a stalled leader holds up only one of the calls that all pages share. */
+  /**
+   * Returns the remaining time of each lease, as far as the leader responds in time. It queries one lease at a time,
+   * because all pages share a limit on concurrent calls and a stalled leader must not use it up.
+   */
   async #timesLeft(leases: readonly bigint[]): Promise<ReadonlyMap<bigint, string>> {
     const times = new Map<bigint, string>();
     const ids = new Set(leases.filter((id) => id !== 0n));
@@ -88,7 +91,7 @@ export class V3Keys implements Keys {
     return times;
   }
 
-  /** An existing key keeps its lease. */
+  /** Writes or deletes a key in a transaction. An existing key keeps its lease. */
   async change(text: string, modRevision: number, value: string | undefined): Promise<boolean> {
     const key = keyOfText(text);
     const result = rpc.CompareResult.equal;

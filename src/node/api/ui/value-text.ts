@@ -4,7 +4,7 @@ import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
 import { truncate } from "#lib/truncate.ts";
 import { textOfKey, textOfValue } from "./key-text.ts";
 
-/** Characters of a preview. */
+/** The maximum length of a preview, in characters. */
 const PREVIEW_MAX = 80;
 /** Longer text is not checked for JSON. Parsing a megabyte of nested arrays would stall all other clients. */
 const JSON_LENGTH_MAX = 250_000;
@@ -12,9 +12,9 @@ const JSON_LENGTH_MAX = 250_000;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]+/gs;
 const DUMP_ROW_BYTES = 16;
 
-/** Returns the start of a value on one line. Binary data has the escapes of a key. */
+/** Returns the start of a value on one line. Binary data is escaped in the same way as a key. */
 export function previewOf(value: Uint8Array): string {
-  // A character has up to four bytes, so the cut never splits one that is shown.
+  // A character has up to four bytes, so this cut never splits a character that the preview shows.
   const start = textOfRaw(value.subarray(0, 4 * (PREVIEW_MAX + 1)));
   const shown = rawOfText(Array.from(start).slice(0, PREVIEW_MAX).join(""));
   const text = textOfValue(shown)?.replaceAll(/\s+/g, " ") ?? textOfKey(shown);

@@ -27,7 +27,7 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   registerStoreMetrics(registry, node);
   registerFiles(metrics);
 
-  // These two change with every request, so they avoid the library's lookup of labels.
+  // These two metrics change with every request, so they use plain maps instead of the library's label lookup.
   const received = new Map<string, number>();
   const durations = new Map<string, PlainHistogram>();
   metrics.computedCounter(

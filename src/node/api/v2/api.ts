@@ -250,7 +250,10 @@ export class V2Api {
     else failRequest(this.#logger, outgoing, error);
   }
 
-  /** Catches exceptions, because listeners also run for HTTP/2 requests and for requests queued during start-up. */
+  /**
+   * Wraps a listener so that an exception fails only its own request. Each listener needs its own guard, because it is
+   * also called for HTTP/2 requests and for requests queued during start-up.
+   */
   #guarded(listener: RequestListener): RequestListener {
     return (incoming, outgoing) => {
       try {
@@ -261,7 +264,10 @@ export class V2Api {
     };
   }
 
-  /** The pieces of a long response are generated in later turns of the event loop. */
+  /**
+   * Catches exceptions in a long response. `#guard` cannot, because the pieces are generated in later turns of the
+   * event loop.
+   */
   *#guardedPieces(outgoing: ServerResponse, { pieces }: LongResponse): Generator<string, void, void> {
     try {
       yield* { [Symbol.iterator]: () => pieces };
@@ -271,7 +277,10 @@ export class V2Api {
   }
 }
 
-/** Only hono's router is used. Its Request and Response cannot reproduce Go's headers, lengths and HEAD responses. */
+/**
+ * Uses hono's router without the rest of hono, whose Request and Response cannot reproduce Go's headers, lengths and
+ * HEAD responses.
+ */
 function routerOf(routes: Routes): RegExpRouter<Handler> {
   const router = new RegExpRouter<Handler>();
   // Handlers check the method themselves, because each path has its own response to a wrong method.
@@ -309,7 +318,7 @@ function createVersion(node: NodePort): Handler {
   };
 }
 
-/** All members' client URLs, sorted. */
+/** Serves `/v2/machines`: the client URLs of all members, sorted. */
 function createMachines(node: NodePort): Handler {
   return ({ method }) => {
     if (method !== "GET" && method !== "HEAD") return methodNotAllowed("GET,HEAD");
@@ -318,7 +327,10 @@ function createMachines(node: NodePort): Handler {
   };
 }
 
-/** @param read Returns undefined on a follower for statistics that only the leader has. */
+/**
+ * Serves a page of `/v2/stats`.
+ * @param read Returns undefined on a follower for statistics that only the leader has.
+ */
 function createStats(read: () => string | undefined): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
@@ -327,7 +339,7 @@ function createStats(read: () => string | undefined): Handler {
   };
 }
 
-/** Answers `/v2/*` without `--enable-v2`. The status and the first line are etcd's. */
+/** Serves `/v2/*` when `--enable-v2` is off. The status and the first line of the body are etcd's. */
 function createV2Disabled(logger: Logger): Handler {
   const advice = "the v2 API is disabled; start the members with --enable-v2, or use the v3 API";
   let isLogged = false;

@@ -48,7 +48,10 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealth
   };
 }
 
-/** Reads through the log, or does a linearizable read if the cluster cannot accept v2 entries. */
+/**
+ * Returns a probe that reads through the log. If the cluster cannot accept v2 entries, it does a linearizable read
+ * instead.
+ */
 export function v2Probe(node: NodePort): Probe {
   const read = async (): Promise<unknown> => {
     try {
@@ -61,7 +64,7 @@ export function v2Probe(node: NodePort): Probe {
   return () => reasonOf("QGET ERROR:", read());
 }
 
-/** Does a linearizable read. With `serializable`, the probe always succeeds. */
+/** Returns a probe that does a linearizable read. With `serializable`, the probe always succeeds. */
 export function rangeProbe(node: NodePort): Probe {
   return async (serializable) => (serializable ? undefined : reasonOf("RANGE ERROR:", node.linearize()));
 }
@@ -87,7 +90,7 @@ const CHECKS = {
 } as const;
 type CheckName = (typeof CHECKS)[keyof typeof CHECKS][number];
 
-/** @returns the handlers by their paths. */
+/** Returns the handlers for `/livez`, `/readyz` and their individual checks, by path. */
 export function createHealthChecks({
   node,
   metrics,

@@ -22,12 +22,14 @@ const NANOSECONDS = 1_000_000_000n;
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Listings and snapshots repeat the full path of every directory, so a key costs the square of its depth. A write is
- * rejected if those paths exceed this length together, which allows about 500 levels of one letter.
+ * Listings and snapshots repeat the full path of every directory, so a key's cost grows with the square of its depth. A
+ * write is rejected if the paths of its parents add up to more characters than this, which allows about 500 levels of
+ * one-letter names.
  */
 const PARENT_PATHS_LENGTH_MAX = 256 * 1024;
 
 /**
+ * Builds the store request, or returns the first error that etcd would report.
  * @param path The store path, for example `/1/foo`.
  * @param now Returns nanoseconds since 1970. It is called only if the request has a TTL.
  */
@@ -127,7 +129,7 @@ class ParameterReader {
     this.refused ??= refuse(name, cause);
   }
 
-  /** Clamps the value to the safe integers, which no real index exceeds. */
+  /** Reads an index, and clamps it to the largest safe integer, which no real index exceeds. */
   index(name: string): number {
     const text = this.#values.get(name);
     if (text === undefined) return 0;
@@ -144,7 +146,7 @@ class ParameterReader {
     return value ?? false;
   }
 
-  /** etcd does not quote the name in this error message. */
+  /** Like `flag`, but returns undefined for a missing parameter. etcd does not quote the name in this error message. */
   optionalFlag(name: string): boolean | undefined {
     const text = this.#values.get(name);
     if (text === undefined) return undefined;
@@ -153,7 +155,10 @@ class ParameterReader {
     return value;
   }
 
-  /** An empty `ttl` is ignored. The result overflows like Go's int64. Times before 2000 never expire in the store. */
+  /**
+   * Converts `ttl` to an expiry time, or returns undefined if it is empty. The sum overflows like Go's int64, and the
+   * store never expires a key whose time is before 2000.
+   */
   expiration(now: () => bigint): bigint | undefined {
     const text = this.text("ttl");
     if (text === "") return undefined;

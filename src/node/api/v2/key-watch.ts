@@ -11,7 +11,7 @@ import type { Request } from "#wire/proto/request.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { NodePort } from "./node-port.ts";
 
-/** The limit on events queued for a slow client. Like etcd, exceeding it ends the stream. */
+/** The limit on events queued for a slow client. Exceeding it ends the stream, as it does in etcd. */
 const WAITING_MAX = 100;
 
 export function watchKey(
@@ -43,7 +43,7 @@ export function watchKey(
 /** An event that is rendered as fast as the client reads it. */
 interface LongLine {
   readonly pieces: Iterator<string, void>;
-  /** The length of the values that it keeps in memory. */
+  /** The length of the event's values, which stay in memory until the line is sent. */
   readonly length: number;
 }
 

@@ -43,10 +43,10 @@ export interface KeysOptions {
   readonly logger: Logger;
 }
 
-/** Takes the outcome of a request. Callbacks are faster here than a promise for every step. */
+/** Receives the outcome of a request. Callbacks are faster here than a promise for every step. */
 export interface KeysReply {
   readonly send: (response: ApiResponse | LongResponse | StreamResponse) => void;
-  /** Takes a BodyLostError or an unexpected exception. */
+  /** Called with a BodyLostError or an unexpected exception. */
   readonly fail: (error: unknown) => void;
   /** Runs work when the client has room for a response of this size. */
   readonly whenRoom: (bytes: number, work: () => void) => void;
@@ -69,7 +69,7 @@ export class KeysHandler {
     this.#warnUnexpected = throttledLog((msg, fields) => logger.warn(msg, fields));
   }
 
-  /** Calls `send` or `fail` once. */
+  /** Serves a request, and calls either `send` or `fail` once. */
   handle(request: ApiRequest, reply: KeysReply): void {
     const { send, fail } = reply;
     const { method } = request;
@@ -125,7 +125,10 @@ export class KeysHandler {
     else allowed.then(decide, (error: unknown) => send(this.#internal(error))).catch(fail);
   }
 
-  /** The memory for the key's present value or listing. A watch is charged for its events when they arrive. */
+  /**
+   * Estimates the memory for the key's current value or listing. A watch needs none yet: its events are counted when
+   * they arrive.
+   */
   #estimate({ request: { method, path, recursive, wait } }: KeyRequest): number {
     if (wait) return 0;
     const isRead = method === "GET" || method === "QGET";
@@ -242,7 +245,10 @@ function inPieces(found: Event, status: number, headers: HeaderList): ApiRespons
   return { status, headers, pieces: rest(first, pieces), heldBytes: () => bytes };
 }
 
-/** An estimate of what a listing keeps for each node. Keys and values are shared with the store. */
+/**
+ * The estimated bytes that a listing holds for each node. Keys and values do not count, because they are shared with
+ * the store.
+ */
 const LISTED_NODE_BYTES = 128;
 
 function countNodes({ node }: Event): number {

@@ -4,7 +4,7 @@ import { type Handler, readJsonBody } from "../http/request.ts";
 import { emptyResponse, messageError, methodNotAllowed } from "../http/response.ts";
 import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";
 
-/** The names, letters and numbers of capnslog's levels, by the nearest log level. */
+/** For each of our log levels, the names, letters and numbers of the capnslog levels that map to it. */
 const NAMES: Readonly<Record<LogLevel, readonly string[]>> = {
   error: ["CRITICAL", "C", "ERROR", "E", "0"],
   warn: ["WARNING", "W", "1"],

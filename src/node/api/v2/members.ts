@@ -69,7 +69,7 @@ export class MembersHandler {
     return jsonResponse(200, `${encodeMember(member)}\n`, this.#clusterHeaders);
   }
 
-  /** @param id Undefined for a new member. */
+  /** Adds, updates or removes a member. @param id Undefined for a new member. */
   async #change(request: ApiRequest, id: bigint | undefined): Promise<ApiResponse> {
     const node = this.#node;
     const urls = request.method === "DELETE" ? undefined : await peerUrlsOf(request);

@@ -1,6 +1,6 @@
 /**
- * The port through which the v2 API uses a member. Tests implement it without a cluster. Every operation ends by
- * itself, with a result or an `ApiError`.
+ * The port through which the v2 API uses a member. Tests implement it without a cluster. No operation hangs: each ends
+ * with a result or an `ApiError`.
  */
 
 import type { Member } from "#etcd/members/member.ts";
@@ -39,7 +39,9 @@ export interface NodePort extends MemberStatus {
    */
   linearize(timeoutMs?: number): Promise<void>;
 
-  /** These three behave like those of `ClusterPort`, but throw ApiError notPermitted while v3 auth is enabled. */
+  /**
+   * The three membership methods work as in `ClusterPort`, but throw ApiError notPermitted while v3 auth is enabled.
+   */
   addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member>;
   removeMember(id: bigint): Promise<void>;
   updateMember(id: bigint, peerUrls: readonly string[]): Promise<void>;

@@ -35,7 +35,7 @@ export interface V3Api {
   close(): void;
 }
 
-/** Also registers the API's metrics, and starts a timer that `close` stops. */
+/** Builds the method table. It also registers the API's metrics, and starts a timer that `close` stops. */
 export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
   const { tokens, clientCertAuth, registry, isExtensive, slowCallMs } = options;
   const { node } = ports;

@@ -29,7 +29,7 @@ const TIMEOUTS = [
   RPC_ERRORS.timeoutConnectionLost,
 ] as const;
 
-/** Converts the parts of an ApiError. A reason for which etcd has no error gets the code Unknown. */
+/** Converts an ApiError's reason and message to an RpcError. If etcd has no matching error, the code is Unknown. */
 export function rpcRefusal(reason: ApiErrorReason, message: string): RpcError {
   const timeout = reason === "timeout" ? TIMEOUTS.find((one) => one.message === message) : undefined;
   return timeout ?? BY_REASON[reason] ?? new RpcError(Code.unknown, message);

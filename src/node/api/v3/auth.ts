@@ -33,7 +33,7 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
       const response = await timers.request("authenticate", () => node.propose("authenticate", request));
-      // Check again if the password or the permissions may have changed since the check.
+      // The auth data changed after the password check, so the password may no longer be valid. Check it again.
       if (node.machine.auth.revision !== revision) continue;
       return tokens.jwt === undefined
         ? response
@@ -45,9 +45,9 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
     const isPublic = isAtLeast(node.serverVersion, "3.7");
     if (!isPublic && canBeProposed("authStatus", node.clusterVersion))
       return proposer.propose("authStatus", {}, call);
-    // An AuthStatus entry in the log crashes every etcd 3.4 member.
+    // Read locally instead of proposing, because an AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
-    // The public status needs no credentials, but rejects wrong ones.
+    // Since etcd 3.7 the status needs no credentials, but invalid credentials are still rejected.
     await (isPublic ? authenticator.callerOf(call) : authenticator.requireRoot(call));
     const { isEnabled, revision } = node.machine.auth;
     return { header: undefined, enabled: isEnabled, authRevision: revision };
@@ -65,7 +65,7 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
 
   table.unary(table.withHeader(Auth.RoleGet), async (request, call) => {
     const response = await proposer.propose("authRoleGet", request, call);
-    // Since etcd 3.6, the root role shows the access that it gives, instead of the permissions granted to it.
+    // Since etcd 3.6, the root role is shown with access to all keys, whatever permissions were granted to it.
     const showsAll = request.role === "root" && isAtLeast(node.serverVersion, "3.6");
     return showsAll ? { ...response, perm: [ALL_KEYS] } : response;
   });
@@ -89,7 +89,11 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
   proposed(Auth.RoleRevokePermission, "authRoleRevokePermission");
 }
 
-/** @returns The auth revision at the time of the check. @throws RpcError authNotEnabled, authFailed, noPasswordUser */
+/**
+ * Checks a user's password.
+ * @returns The auth revision at the time of the check.
+ * @throws RpcError authNotEnabled, authFailed, noPasswordUser
+ */
 async function checkPassword(
   { node, passwords, logger }: V3Context,
   name: string,

@@ -36,8 +36,8 @@ export class Authenticator {
   }
 
   /**
-   * Returns NOBODY if auth is disabled or the client has no credentials.
-   * @throws RpcError invalidAuthToken, synchronously or as a rejection.
+   * Identifies the caller. Returns NOBODY if auth is disabled or the client has no credentials.
+   * @throws RpcError invalidAuthToken, synchronously or as a rejected promise.
    */
   callerOf(call: Call): Caller | Promise<Caller> {
     const { node, clientCertAuth } = this.#options;
@@ -52,7 +52,10 @@ export class Authenticator {
     return auth.callerNamed(name);
   }
 
-  /** Passes if auth is disabled. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
+  /**
+   * Checks that the caller has the root role, unless auth is disabled.
+   * @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken
+   */
   async requireRoot(call: Call): Promise<void> {
     const { node } = this.#options;
     if (!node.machine.auth.isEnabled) return;
@@ -60,14 +63,17 @@ export class Authenticator {
     node.machine.auth.checkAdmin(caller);
   }
 
-  /** Passes if auth is disabled. @throws RpcError userEmpty, invalidAuthToken */
+  /**
+   * Checks that the caller is authenticated, unless auth is disabled.
+   * @throws RpcError userEmpty, invalidAuthToken
+   */
   async requireUser(call: Call): Promise<Caller> {
     const caller = await this.callerOf(call);
     this.#options.node.machine.auth.checkUser(caller);
     return caller;
   }
 
-  /** etcd 3.6 shows its status, members and alarms only to users. */
+  /** Since etcd 3.6, only authenticated users may see the status, members and alarms. */
   async requireUserSince36(call: Call): Promise<void> {
     if (isAtLeast(this.#options.node.serverVersion, "3.6")) await this.requireUser(call);
   }

@@ -1,6 +1,6 @@
 /**
- * Decodes a client's transaction after counting its parts. `--max-txn-ops` limits each level only, and is checked after
- * decoding: by then two megabytes have become a million objects.
+ * Counts the parts of a client's transaction before decoding it. `--max-txn-ops` is not enough, because it limits each
+ * level separately and is checked after decoding, when a 2 MB request may already have become a million objects.
  */
 import { decodeTxnRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -11,7 +11,10 @@ const NESTING_FACTOR = 128;
 
 const FIELD = { success: 2, failure: 3, requestTxn: 4 } as const;
 
-/** @throws RpcError tooManyOps; RefusedError malformed_message */
+/**
+ * Decodes a transaction unless it has too many parts.
+ * @throws RpcError tooManyOps; RefusedError malformed_message
+ */
 export function decodeBoundedTxn(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
   let left = maxTxnOps * NESTING_FACTOR;
   const countOne = (): void => {
@@ -26,7 +29,8 @@ export function decodeBoundedTxn(bytes: Uint8Array, maxTxnOps: number): TxnReque
     }
   };
   const countOp = (op: Reader): void => {
-    // An operation may repeat its request. Only the last one is kept, but all are decoded.
+    // An operation may repeat its request field. The decoder keeps only the last value but decodes them all, so count
+    // each.
     for (let isRepeat = false; op.next(); isRepeat = true) {
       if (isRepeat) countOne();
       if (op.field === FIELD.requestTxn) countTxn(op.message("TxnRequest"));

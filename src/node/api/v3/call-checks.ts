@@ -23,8 +23,9 @@ export class CallChecks {
   }
 
   /**
-   * @param isForLearners Whether a learner may serve the call. @throws RpcError notCapable, learnerUnsupported,
-   *   invalidClientApiVersion, noLeader
+   * Checks that this member may serve a call, and counts the request.
+   * @param isForLearners Whether a learner may serve the call.
+   * @throws RpcError notCapable, learnerUnsupported, invalidClientApiVersion, noLeader
    */
   enter(call: Call, type: "unary" | "stream", isForLearners: boolean): void {
     const { clusterVersion, isLearner } = this.#node;
@@ -38,7 +39,11 @@ export class CallChecks {
     if (needsLeader(call) && this.#node.leader === 0n) throw RPC_ERRORS.noLeader;
   }
 
-  /** @param version Undefined until the cluster has agreed on a version. @throws RpcError notCapable */
+  /**
+   * Checks that this member's version can serve in the cluster.
+   * @param version Undefined until the cluster has agreed on a version.
+   * @throws RpcError notCapable
+   */
   #checkVersion(version: string | undefined): void {
     if (
       version !== undefined &&
@@ -49,7 +54,7 @@ export class CallChecks {
   }
 }
 
-/** @param header One character for each byte. */
+/** Whether a header is invalid UTF-8. @param header A latin1 string, with one character for each byte. */
 function isMalformed(header = ""): boolean {
   return /[\x80-\xff]/.test(header) && !isUtf8(Buffer.from(header, "latin1"));
 }

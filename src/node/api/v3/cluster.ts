@@ -36,7 +36,7 @@ export function addClusterService(
   );
 
   table.unary(Cluster.MemberUpdate, async ({ id, peerUrls }, call) => {
-    // etcd accepts any URL here, and its members then crash on those they cannot parse.
+    // Validate the URLs, although etcd accepts any here: etcd members crash on a URL that they cannot parse.
     const urls = checkedUrls(peerUrls);
     await asRoot(call, () => cluster.updateMember(id, urls));
     return memberList();

@@ -13,7 +13,7 @@ import { goCodeName } from "#wire/proto/go-error-text.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
 
-/** Clients can claim any version, so versions beyond this number are counted as "other". */
+/** The limit on distinct client versions, because a client can claim any version. The rest are counted as "other". */
 const VERSIONS_MAX = 100;
 /** A longer version is counted as "other", because every scrape repeats it. */
 const VERSION_LENGTH_MAX = 64;
@@ -21,7 +21,7 @@ const CODES = Object.values(Code);
 const LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
 export interface GrpcMetrics {
-  /** @param version The API version that the client reports, if any. */
+  /** Counts a request. @param version The API version that the client reports, if any. */
   readonly countRequest: (type: "unary" | "stream", version: string | undefined) => void;
   /** Returns the counters of one method, which all its callers share. */
   readonly ofMethod: (path: string, type: RpcType) => MethodMetrics;
@@ -37,7 +37,10 @@ interface Counts {
   readonly handled: number[];
 }
 
-/** @param isExtensive `--metrics extensive`, which adds a histogram of call durations. */
+/**
+ * Registers the gRPC metrics.
+ * @param isExtensive `--metrics extensive`, which adds a histogram of call durations.
+ */
 export function createGrpcMetrics(
   registry: Registry,
   isExtensive: boolean,

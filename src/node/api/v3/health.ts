@@ -45,7 +45,7 @@ export function addHealthService(
       streams.delete(stream);
       watches.delete(stream);
     });
-    // The protocol keeps the stream of an unknown service open.
+    // The protocol requires the stream to stay open even if the service is unknown.
     if (service !== "") {
       stream.write({ status: ServingStatus.serviceUnknown });
       return;

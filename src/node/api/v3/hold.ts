@@ -6,13 +6,16 @@ import type { Message } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-/** A read starts again after this error, because the new keyspace is more recent. */
+/**
+ * Thrown if a snapshot replaces the keyspace during a read. The read can start again, because the new keyspace is more
+ * recent.
+ */
 export const REPLACED: RpcError = new RpcError(
   Code.aborted,
   "etcdserver: a snapshot replaced the keyspace while the response was read",
 );
 
-/** A response delays compactions for this long at most. It then continues until the next compaction. */
+/** How long a response may delay compactions. After that, it can still finish unless a compaction happens first. */
 const HOLD_MS = 60_000;
 
 /** Delays compactions from its creation until `release`, or for `HOLD_MS`. */
@@ -43,7 +46,10 @@ export class Hold {
     }
   }
 
-  /** Stops reading if the call or its values are gone. @throws RpcError compacted, `REPLACED`, or the cancellation */
+  /**
+   * Runs the steps, and checks before each that the call is still wanted and its values still exist.
+   * @throws RpcError compacted, `KEYSPACE_REPLACED`, or the reason for the cancellation
+   */
   *guarded<T>(call: Call, steps: Steps<T>): Steps<T> {
     for (;;) {
       if (call.isCanceled) throw call.signal.reason;

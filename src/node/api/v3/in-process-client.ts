@@ -35,7 +35,7 @@ export class InProcessClient {
     this.#credentials = credentials;
   }
 
-  /** @throws RpcError */
+  /** Calls a unary method. @throws RpcError */
   async call<Request, Response>(
     { path, encodeRequest, decodeResponse }: RpcMethod<Request, Response, "unary">,
     request: Request,

@@ -1,6 +1,6 @@
 /**
- * Encodes long responses in steps, and reads the rest of their ranges on the way. Each value is packed as soon as it has
- * been read, which leaves the garbage collector few objects to keep. Pure. Source: etcd `api/etcdserverpb/rpc.proto`.
+ * Encodes long responses in steps, and reads the rest of their ranges as it goes. Each value is encoded as soon as it
+ * has been read, so that few objects survive a garbage collection. Pure. Source: etcd `api/etcdserverpb/rpc.proto`.
  */
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { OpenRange } from "#node/state/mvcc/range.ts";
@@ -20,10 +20,16 @@ const FIELD = {
   txn: 4,
 } as const;
 
-/** After this many steps, a further range is an error. Thousands of ranges could otherwise each read the whole keyspace. */
+/**
+ * A transaction fails if it starts another range after this many steps. Otherwise thousands of ranges could each read
+ * the whole keyspace.
+ */
 const READ_STEPS_MAX = 10_000;
 
-/** Empties `range.kvs`. @throws RpcError resourceExhausted, like the other encoders here. */
+/**
+ * Encodes a range response, and empties `range.kvs` in doing so.
+ * @throws RpcError resourceExhausted if the response is too large.
+ */
 export function* rangePieces(range: OpenRange, header = range.header): Steps<Pieces> {
   const pieces = new Pieces();
   pieces.raw(rpc.encodeRangeResponse(rpc.newRangeResponse({ header })));
@@ -32,7 +38,7 @@ export function* rangePieces(range: OpenRange, header = range.header): Steps<Pie
   return pieces;
 }
 
-/** @throws RpcError resourceExhausted */
+/** Encodes a put response with its previous value. @throws RpcError resourceExhausted */
 export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
   const pieces = new Pieces();
   pieces.raw(rpc.encodePutResponse({ ...put, header }));
@@ -40,7 +46,7 @@ export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header)
   return pieces;
 }
 
-/** @throws RpcError resourceExhausted */
+/** Encodes a delete response with its previous values. @throws RpcError resourceExhausted */
 export function* deletionPieces(
   deletion: OpenWrite<rpc.DeleteRangeResponse>,
   header = deletion.header,
@@ -51,7 +57,7 @@ export function* deletionPieces(
   return pieces;
 }
 
-/** @throws RpcError resourceExhausted */
+/** Encodes a transaction's response, including nested transactions. @throws RpcError resourceExhausted */
 export function* txnPieces(
   txn: rpc.TxnResponse,
   header = txn.header,
@@ -84,7 +90,7 @@ export function* txnPieces(
 
 /** The cost of encoding one operation, for a `StepMeter`. */
 const OP_BYTES = 4096;
-/** The values of a complete response were read in one step, so only the number of operations can make it long. */
+/** The limit on operations in a short response. Its values need no limit, because they were read in a single step. */
 const SHORT_OPS = 512;
 
 /** Whether a transaction's response is complete, and short enough to be encoded at once. */
@@ -98,7 +104,7 @@ export function isShortTxn({ responses }: rpc.TxnResponse, left = { ops: SHORT_O
   );
 }
 
-/** Adds the parts of a response that have not been read yet. */
+/** Adds to `size` the parts of a response that have not been read yet. */
 export function addUnread(size: ResponseSize, op: Partial<rpc.ResponseOp>): ResponseSize {
   const source = openRangeOf(op)?.source;
   if (source !== undefined) size.addRange(...source);

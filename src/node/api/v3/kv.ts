@@ -53,7 +53,9 @@ import type { V3NodePort } from "./node-port.ts";
 
 type Answer = Message | Promise<Message>;
 
-/** Methods whose response may be long encode it themselves. Locks and elections also call them. */
+/**
+ * The KV service, which locks and elections also call. A method whose response may be long returns it already encoded.
+ */
 export class Kv {
   readonly #context: V3Context;
   readonly #node: V3NodePort;
@@ -98,13 +100,13 @@ export class Kv {
     );
   }
 
-  /** The bytes to reserve before a request runs. A request that is too large is rejected, which needs none. */
+  /** Returns the bytes to reserve before a request runs, or 0 if the request will be rejected as too large. */
   #estimate(op: Partial<RequestOp>): number {
     const bytes = this.#bytesOf(op);
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
   }
 
-  /** @returns the encoded response if it has a previous value. */
+  /** Proposes a put. With `prevKv`, the response is returned already encoded. */
   #put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
     checkPutRequest(request);
     const propose = (): Promise<PutResponse> =>
@@ -147,7 +149,8 @@ export class Kv {
       return this.#write(
         () =>
           oneAtATime(call.lane, ms, (hasWaited) => {
-            // A canceled campaign still removes its key, with a quick transaction.
+            // Drop a cancelled call only if it had to wait: a cancelled campaign still removes its key with a quick
+            // transaction.
             if (hasWaited && call.isCanceled) return Promise.reject(call.signal.reason as Error);
             return hasWaited && estimateMs() === Number.POSITIVE_INFINITY
               ? this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
@@ -165,14 +168,17 @@ export class Kv {
     return this.#node.machine.kv.responseSize().addOp(op).bytes;
   }
 
-  /** Checks permissions first, because the rejection reveals how large a range is. */
+  /** Throws `error`, but checks permissions first, because the error reveals how large a range is. */
   async #refuse(call: Call, command: V3Command, error: RpcError): Promise<never> {
     const caller = await this.#context.authenticator.callerOf(call);
     checkProposal(this.#node.machine, caller, command);
     throw error;
   }
 
-  /** Reads the first step at once, because that costs less than an estimate. Without room, it is read again later. */
+  /**
+   * Reads the first step of a range before reserving memory, because that is cheaper than an estimate. If the client
+   * has no room for the response, the range is read again later.
+   */
   #readRange(request: RangeRequest, call: Call): Answer {
     return andThen(this.#context.authenticator.callerOf(call), (caller) => {
       const { machine } = this.#node;
@@ -197,7 +203,10 @@ export class Kv {
     );
   }
 
-  /** A range that is sent in parts holds only the revisions of its keys. */
+  /**
+   * Estimates the memory for a range. A range that is sent in parts needs less, because it holds only its keys'
+   * revisions.
+   */
   #rangeBytes(request: RangeRequest, call: Call): number {
     const { kv } = this.#node.machine;
     let { bytes } = kv.responseSize().addRange(request);
@@ -231,8 +240,10 @@ export class Kv {
   }
 
   /**
-   * Proposes a write whose response is read afterwards. A compaction may be the very next entry, so it has to wait.
-   * @throws RpcError unknown if the write was applied, because clients retry after a rejection.
+   * Proposes a write, and then reads the values for its response. Compactions are delayed from before the proposal,
+   * because the very next log entry could be one.
+   * @throws RpcError unknown if the write was applied but its response fails. With another code, clients might repeat
+   * the write.
    */
   async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Message> {
     const hold = new Hold(this.#node);
@@ -252,7 +263,10 @@ export class Kv {
     }
   }
 
-  /** Reads the rest of an applied write's response. The values may have grown since the first estimate. */
+  /**
+   * Reads the rest of an applied write's response once the client has room. It estimates the size again, because the
+   * values may have grown since the first estimate.
+   */
   #whenRoom(call: Call, hold: Hold, op: Partial<ResponseOp>, steps: Steps<Pieces>): Answer {
     const { bytes } = addUnread(hold.kv.responseSize(), op);
     if (bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
@@ -263,7 +277,10 @@ export class Kv {
     );
   }
 
-  /** Handles the changes that may happen between the slices of a read. @throws RpcError authOldRevision */
+  /**
+   * Handles changes that happened between the slices of a read: reads again if a snapshot replaced the keyspace.
+   * @throws RpcError authOldRevision if users or roles changed.
+   */
   #checked(answer: Answer, { authRevision }: Caller, readAgain: () => Answer): Answer {
     if (!(answer instanceof Promise)) return answer;
     return answer.then(
@@ -277,7 +294,7 @@ export class Kv {
   }
 }
 
-/** A transaction without operations is also serializable. */
+/** Whether all operations are serializable reads. This is also true for a transaction without operations. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const reads = ({ requestRange }: RequestOp): boolean => requestRange?.serializable === true;
   return success.every(reads) && failure.every(reads);

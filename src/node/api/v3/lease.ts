@@ -17,7 +17,7 @@ import type { V3Context } from "./context.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 import type { MethodTable } from "./method-table.ts";
 
-/** The objects that hold one item of a list. */
+/** The estimated bytes for the objects that hold one item of a list. */
 const ITEM_BYTES = 100;
 
 export function addLeaseService(table: MethodTable, context: V3Context): void {
@@ -43,7 +43,10 @@ export function addLeaseService(table: MethodTable, context: V3Context): void {
   });
 }
 
-/** Replaces an ID of 0 with one that is positive as an int64. @throws RpcError, synchronously or as a rejection. */
+/**
+ * Grants a lease. If the requested ID is 0, generates an ID that is positive as an int64.
+ * @throws RpcError, synchronously or as a rejected promise.
+ */
 export function grantLease(
   { node, proposer }: V3Context,
   { id: wanted, ttl }: LeaseGrantRequest,

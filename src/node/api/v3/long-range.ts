@@ -1,4 +1,6 @@
-/** Answers a range that takes more than one step. A large one is read only as fast as the client takes it. */
+/**
+ * Serves a range that takes more than one step to read. A large range is read only as fast as the client receives it.
+ */
 import type { Steps } from "#lib/limits/steps.ts";
 import type { OpenRange } from "#node/state/mvcc/range.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
@@ -14,12 +16,16 @@ import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { type Hold, REPLACED } from "./hold.ts";
 import { rangePieces } from "./kv-responses.ts";
 
-/** The limit of protocol buffers. */
+/** The size limit for a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
 const encoded = (fields: Partial<RangeResponse>): Uint8Array => encodeRangeResponse(newRangeResponse(fields));
 
-/** Releases `hold`. @returns the response, or its last part. @throws RpcError `REPLACED` only if nothing was sent */
+/**
+ * Reads the rest of a range, sends it in parts if it is large, and releases `hold`.
+ * @returns The whole response, or its last part.
+ * @throws RpcError, which is `KEYSPACE_REPLACED` only if nothing has been sent yet.
+ */
 export async function longRange(
   found: OpenRange,
   header: ResponseHeader,
@@ -48,7 +54,7 @@ export async function longRange(
   }
 }
 
-/** Finds the keys. @returns the encoded length of their values, or undefined if they fit into memory. */
+/** Finds the keys, and returns the encoded length of their values, or undefined if the values fit into memory. */
 function* measured(found: OpenRange): Steps<number | undefined> {
   while (found.measure === undefined && found.kvs.length === 0 && found.rest?.next().done === false) yield;
   return found.measure && (yield* found.measure);

@@ -30,7 +30,7 @@ const UNTRANSLATED: ReadonlyMap<unknown, RpcError> = new Map([
   [RPC_ERRORS.userNotFound, RPC_ERRORS.maintenanceUserNotFound],
 ]);
 
-/** Also registers the histograms of its durations. Responses have no header where etcd omits it. */
+/** Adds the service, and registers histograms for its slow operations. A response has no header where etcd omits it. */
 export function addMaintenanceService(table: MethodTable, context: V3Context): void {
   const { node, database, downgrades, leadership, authenticator, headers, quotaBytes } = context;
   const metrics = new Metrics(context.registry, "etcd_");
@@ -137,8 +137,8 @@ async function measured<T>(histogram: Histogram, run: () => Promise<T>): Promise
 }
 
 /**
- * An unknown alarm type in the log crashes every etcd member, again at each restart. An unknown action crashes the
- * member that receives the request.
+ * Rejects unknown alarm types and actions. An unknown type in the log crashes every etcd member, and again at each
+ * restart. An unknown action crashes the etcd member that receives the request.
  * @throws RpcError invalidAlarm
  */
 function checkAlarmRequest({ action, alarm }: AlarmRequest): void {

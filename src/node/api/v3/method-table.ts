@@ -39,7 +39,10 @@ export class MethodTable {
     this.#headers = headers;
   }
 
-  /** Makes a method complete its response header during encoding. In the handler, that would cost a promise per call. */
+  /**
+   * Wraps a method so that its response header is filled in during encoding. Doing that in the handler would cost a
+   * promise per call.
+   */
   withHeader<Q, R extends { readonly header: ResponseHeader | undefined }>(
     method: ServerMethod<Q, R>,
   ): ServerMethod<Q, R> {
@@ -50,7 +53,7 @@ export class MethodTable {
     };
   }
 
-  /** @param handler Encodes the response itself if that may be long. */
+  /** Adds a unary method. @param handler Should encode the response itself if it may be long. */
   unary<Request, Response>(
     { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
     handler: (request: Request, call: Call) => Answer<NoInfer<Response>>,

@@ -1,6 +1,6 @@
 /**
- * The ports through which the v3 API uses a member. Tests implement them without a cluster. Every operation ends by
- * itself, with a result or an error. Client deadlines and disconnects are the API's concern.
+ * The ports through which the v3 API uses a member. Tests implement them without a cluster. No operation hangs: each
+ * ends with a result or an error. The API itself handles client deadlines and disconnects.
  */
 
 import type { Member } from "#etcd/members/member.ts";
@@ -37,7 +37,7 @@ export interface V3NodePort extends MemberStatus {
   nextRequestId(): bigint;
 
   /**
-   * Resolves when this member has applied the request. The response header holds at most the revision.
+   * Proposes a request, and resolves when this member has applied it. The response header holds at most the revision.
    * @param caller The authenticated user, if any.
    * @throws RpcError from the state machines, or requestTooLarge, tooManyRequests, a timeout, stopped.
    */
@@ -53,7 +53,7 @@ export interface V3NodePort extends MemberStatus {
 
 /** A follower forwards both requests to the leader. Both throw RpcError. */
 export interface LeasePort {
-  /** @returns The new TTL in seconds, or 0 if the lease does not exist. */
+  /** Renews a lease. Returns the new TTL in seconds, or 0 if the lease does not exist. */
   leaseKeepAlive(id: bigint): Promise<number>;
   leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes>;
 }
@@ -82,8 +82,8 @@ export interface ClusterPort {
 }
 
 /**
- * This member's database. Hashes and snapshots are queued, and `signal` cancels one that has not started. They throw
- * RpcError tooManyRequests, stopped or unknown (a storage failure), or the reason of `signal`.
+ * This member's database. Hashes and snapshots are queued, and `signal` cancels an operation that has not started yet.
+ * They throw RpcError tooManyRequests, stopped or unknown (a storage failure), or the reason of `signal`.
  */
 export interface DatabasePort {
   readonly isDefragmenting: boolean;
@@ -91,7 +91,11 @@ export interface DatabasePort {
   waitCompacted(revision: number): Promise<void>;
   /** Computes the CRC-32C of the whole database. */
   hash(signal?: AbortSignal): Promise<number>;
-  /** @param revision 0 means the current revision. @throws RpcError compacted, futureRevision */
+  /**
+   * Hashes the keyspace up to a revision.
+   * @param revision 0 means the current revision.
+   * @throws RpcError compacted, futureRevision
+   */
   hashKv(revision: number, signal?: AbortSignal): Promise<KvHash>;
   snapshot(signal?: AbortSignal): Promise<DatabaseCopy>;
   /** @throws RpcError unknown if the disk is full or broken. The database is then unchanged. */
@@ -119,7 +123,7 @@ export interface DatabaseCopy {
 
 export interface LeadershipPort {
   /**
-   * Resolves when `to` is the leader.
+   * Transfers the leadership, and resolves when `to` is the leader.
    * @param signal Ends the wait, but not the transfer.
    * @throws RpcError notLeader, badLeaderTransferee, leaderTransferTimeout, stopped
    */
@@ -130,6 +134,7 @@ export interface DowngradePort {
   /** For example `3.5.0`. Empty unless a downgrade is enabled. */
   readonly downgradeTarget: string;
   /**
+   * Validates, enables or cancels a downgrade.
    * @param action A `DowngradeAction`.
    * @returns The cluster version.
    * @throws RpcError wrongDowngradeVersionFormat, invalidDowngradeTargetVersion, downgradeInProcess, …

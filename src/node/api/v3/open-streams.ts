@@ -5,7 +5,10 @@
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-/** Election timeouts without a leader before streams are ended. Reconnecting costs more than a short wait. */
+/**
+ * How many election timeouts may pass without a leader before streams are ended. Reconnecting costs more than a short
+ * wait.
+ */
 const LEADERLESS_MAX = 3;
 
 export interface OpenStream {
@@ -27,7 +30,7 @@ export class OpenStreams {
     this.#timer.unref();
   }
 
-  /** After `close` the stream is ended at once. */
+  /** Tracks a stream, or ends it at once if `close` has been called. */
   add(stream: OpenStream, needsLeader: boolean): void {
     if (this.#isClosed) stream.fail(RPC_ERRORS.stopped);
     else this.#streams.set(stream, needsLeader);

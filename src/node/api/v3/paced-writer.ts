@@ -40,12 +40,12 @@ export class PacedWriter<Response> implements OpenStream {
     stream.call.onCancel(() => this.#close());
   }
 
-  /** Whether a response of this size may be built now. If not, wait for `drained`. */
+  /** Whether a response of this size may be built now. If not, call `waitForDrain`. */
   hasRoom(bytes: number): boolean {
     return !this.isClosed && this.#stream.checkRoom(bytes);
   }
 
-  /** Resolves when the next response may follow. @returns False if the stream has ended. */
+  /** Writes a response, and resolves when the next one may follow. @returns False if the stream has ended. */
   async send(response: Response): Promise<boolean> {
     if (!this.isClosed && !this.#stream.write(response)) await this.drained();
     return !this.isClosed;

@@ -16,7 +16,10 @@ import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { RequestTimers } from "./request-timers.ts";
 
-/** The time for these entries is short, or is estimated by their methods. Any other may read a whole table or sync a file. */
+/**
+ * Entries of these kinds are quick to apply, or their methods estimate the time. Any other kind may read a whole table
+ * or sync a file, and is therefore treated as rare work.
+ */
 const FREQUENT: ReadonlySet<V3Kind> = new Set(["put", "deleteRange", "txn", "leaseGrant", "leaseRevoke"]);
 
 export class Proposer {
@@ -30,7 +33,7 @@ export class Proposer {
     this.#timers = timers;
   }
 
-  /** @throws RpcError, synchronously or as a rejection. */
+  /** Checks and proposes a request. @throws RpcError, synchronously or as a rejected promise. */
   propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
     const propose = (): Promise<V3Responses[K]> => this.#propose(kind, request, call);
     return this.#timers.request(kind, FREQUENT.has(kind) ? propose : () => rareWork(call, propose));
@@ -56,7 +59,7 @@ export class Proposer {
     let caller = await this.#authenticator.callerOf(call);
     const isChecked = !isBeyondApplied(command) && passes(() => this.#check(command, caller));
     if (!isChecked) {
-      // This member may lag, and must not miss permissions that were just granted or revoked.
+      // This member may be behind. Catch up and check again, to see permissions that were just granted or revoked.
       await this.#catchUp();
       caller = await this.#authenticator.callerOf(call);
       this.#check(command, caller);
@@ -76,7 +79,7 @@ export class Proposer {
     return this.#node.propose(kind, request);
   }
 
-  /** Retries after a leader change, which fails a read but should not fail a proposal. */
+  /** Waits for a linearizable read. A leader change fails the read but should not fail the proposal, so it retries. */
   async #catchUp(): Promise<void> {
     for (;;) {
       try {
@@ -104,7 +107,7 @@ export class Proposer {
         alarm: AlarmType.nospace,
       });
     } catch (error) {
-      // The next rejected request tries to raise the alarm again.
+      // Ignore a failure, because the next rejected request tries to raise the alarm again.
       if (!(error instanceof RpcError)) throw error;
     }
     throw RPC_ERRORS.noSpace;
@@ -121,7 +124,10 @@ function passes(check: () => void): boolean {
   }
 }
 
-/** Whether a top-level range may fail. Members that do not send the response skip exactly those ranges. */
+/**
+ * Whether a top-level range asks for a specific revision, which can fail. Members that do not send the response skip
+ * top-level ranges, so they would not see that failure.
+ */
 function readsRevisions({ success, failure }: TxnRequest): boolean {
   return success.some(readsRevision) || failure.some(readsRevision);
 }

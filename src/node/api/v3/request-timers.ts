@@ -55,13 +55,16 @@ export class RequestTimers {
     return this.#presented.is36 ? timed(this.#ranges, "", read) : read();
   }
 
-  /** @param kind The label `type`, with a small first letter. */
+  /** Times a request. @param kind The value of the `type` label, but with a lower-case first letter. */
   request<T>(kind: string, serve: () => T): T {
     if (!this.#presented.is37) return serve();
     return timed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
   }
 
-  /** @param events The number of events that `run` sends. Unless it is 0, the time per event is also recorded. */
+  /**
+   * Times a watch stream's work.
+   * @param events The number of events that `run` sends. Unless it is 0, the time per event is also recorded.
+   */
   watch(work: WatchWork, run: () => void, events = 0): void {
     const start = this.#presented.is37 ? performance.now() : undefined;
     run();
@@ -71,7 +74,10 @@ export class RequestTimers {
     if (events > 0) this.#watches.perEvent.add(seconds / events);
   }
 
-  /** The presented version changes only with the cluster version, which is cheaper to read. */
+  /**
+   * Which etcd version the node presents. It is cached because it changes only with the cluster version, which is
+   * cheaper to read.
+   */
   get #presented(): { readonly is36: boolean; readonly is37: boolean } {
     const { clusterVersion } = this.#node;
     if (this.#cached === undefined || this.#cached.clusterVersion !== clusterVersion) {

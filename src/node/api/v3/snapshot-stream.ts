@@ -15,7 +15,11 @@ import type { PacedWriter } from "./paced-writer.ts";
 /** The size of every blob except the last. */
 const BLOB_BYTES = 32 * 1024;
 
-/** @param version The storage version to send, or empty. @throws RpcError */
+/**
+ * Sends the database and its checksum.
+ * @param version The storage version to send, or empty.
+ * @throws RpcError
+ */
 export async function sendSnapshot(
   { database, logger }: V3Context,
   writer: PacedWriter<SnapshotResponse>,

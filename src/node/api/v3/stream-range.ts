@@ -17,7 +17,7 @@ import { servePaced } from "./paced-writer.ts";
 const CUSTOM_ORDER = new RpcError(Code.unimplemented, "RangeStream does not support custom sort orders");
 const REVISION_FILTERS = new RpcError(Code.unimplemented, "RangeStream does not support revision filters");
 
-/** Resolves when the stream has ended, whether or not it succeeded. */
+/** Serves a call, and resolves when its stream has ended, whether or not it succeeded. */
 export function streamRange(
   context: V3Context,
   request: RangeRequest,
@@ -32,7 +32,7 @@ export function streamRange(
     /** Checks for room and writes in one step, so that many streams cannot all claim the same room. */
     const sendPart = (): Promise<unknown> | undefined => {
       if (!writer.hasRoom(PART_BYTES)) return writer.drained();
-      // Permissions may change while the client reads.
+      // Check again for each part, because permissions may change while the client reads.
       checkProposal(node.machine, caller, { kind: "range", request });
       const part = node.machine.kv.nextPart(cursor);
       if (part.header !== undefined)
@@ -48,7 +48,8 @@ export function streamRange(
 function checkStreamRequest(request: RangeRequest): void {
   const { sortOrder, sortTarget } = request;
   checkRangeRequest(request, () => true);
-  // etcd accepts another target without an order. It then sorts each message by itself, and repeats or skips keys.
+  // etcd accepts another sort target if no order is set, but then sorts each message separately, which repeats or skips
+  // keys. We reject that too.
   if (sortOrder === SortOrder.descend || sortTarget !== SortTarget.key) throw CUSTOM_ORDER;
   if (isFiltered(request)) throw REVISION_FILTERS;
 }

@@ -11,10 +11,16 @@ import { clusterIn } from "#node/replica/replicated-state.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 
-/** A restore writes a snapshot of term 1. The first leader of a cluster already has term 2. */
+/**
+ * The start of a restored snapshot's file name. Only a restore writes term 1, because a cluster's first leader has term
+ * 2.
+ */
 const RESTORED_PREFIX = "0000000000000001-";
 
-/** @throws EnvironmentError two_logs if the data directory and `--wal-dir` each hold a log. */
+/**
+ * Checks that the data directory and `--wal-dir` do not each hold a different log.
+ * @throws EnvironmentError two_logs
+ */
 export function refuseTwoLogs({ member, wal }: DataPaths): void {
   const inner = join(member, "wal");
   if (!walExists(inner) || !walExists(wal)) return;
@@ -29,8 +35,10 @@ export function refuseTwoLogs({ member, wal }: DataPaths): void {
 }
 
 /**
- * Checks that the member can continue from the data of an etcd or a restore. Data that was already imported passes.
- * @param snapshot The newest snapshot that the log names. @param entries The log after that snapshot.
+ * Checks that the member can continue from data that etcd or a restore has written. Data that was already imported
+ * passes.
+ * @param snapshot The newest snapshot that the log names.
+ * @param entries The log after that snapshot.
  * @throws EnvironmentError wal_mismatch, version_too_low, snap_open
  */
 export function checkEtcdData(

@@ -24,7 +24,10 @@ const CHECKPOINT_MS = 300_000;
 
 const MEGABYTE = 1024 * 1024;
 
-/** Less than the five seconds that a snapshot's sender waits for the response (etcd `snapshotSendTimeout`). */
+/**
+ * How long an import may delay our response. A snapshot's sender waits five seconds for it (etcd
+ * `snapshotSendTimeout`).
+ */
 const RESPONSE_MS = 4_000;
 
 export class Databases {
@@ -40,7 +43,7 @@ export class Databases {
   }
 
   /**
-   * Call once, before any other method.
+   * Opens the database and loads its state. Call once, before any other method.
    * @param defragmentMb Defragments if that frees at least this many megabytes. 0 disables it.
    * @throws EnvironmentError
    */
@@ -82,7 +85,9 @@ export class Databases {
     });
   }
 
-  /** Call last. If the member stopped during `install`, nothing else closes the new database. */
+  /**
+   * Closes the current database. Call it last: if the member stopped during `install`, nothing else closes the new one.
+   */
   async close(): Promise<void> {
     await this.#current?.close();
   }

@@ -7,13 +7,14 @@ import { readDatabases } from "./read-databases.ts";
 
 /**
  * Whether the data directory holds a WAL, so that the member restarts without bootstrapping.
- * @throws EnvironmentError log_gone if it holds snapshots or a used database but no WAL. The member would forget its
- * votes, and etcd would serve that database as its new cluster's. Also the errors of `readDatabases`.
+ * @throws EnvironmentError log_gone if it holds snapshots or a used database but no WAL. Starting would make the member
+ * forget its votes, and etcd would serve the old database in its new cluster. It also throws the errors of
+ * `readDatabases`.
  */
 export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): boolean {
   const { wal, snapshots } = dataPaths(config);
   if (walExists(wal)) return true;
-  // A first start creates an empty database before the WAL.
+  // An empty database does not count, because a first start creates it before the WAL.
   const isUsed =
     filesEnding(".snap", snapshots).length > 0 ||
     readDatabases(snapshots).some(({ consistentIndex }) => consistentIndex > 0);

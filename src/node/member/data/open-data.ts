@@ -51,7 +51,7 @@ export interface OpenDataOptions {
   readonly metrics: Pick<NodeMetrics, "walSynced" | "walWritten" | "backendCommitted"> & SnapshotMetrics;
 }
 
-/** @throws EnvironmentError, RefusedError */
+/** Locks the data directory, and reopens it or bootstraps a new member. @throws EnvironmentError, RefusedError */
 export async function openData(options: OpenDataOptions): Promise<MemberData> {
   const { config, logger, metrics } = options;
   const paths = dataPaths(config);
@@ -135,7 +135,10 @@ async function reopen(
   }
 }
 
-/** @param databaseIndex The index of the last entry applied to the v3 database. */
+/**
+ * Implements `--force-new-cluster`: discards uncommitted entries, and appends entries that remove all other members.
+ * @param databaseIndex The index of the last entry applied to the v3 database.
+ */
 async function forceNewCluster(
   { memberId, clusterId, wal, stored }: Pick<Opened, "memberId" | "clusterId" | "wal" | "stored">,
   databaseIndex: number,
@@ -148,7 +151,7 @@ async function forceNewCluster(
     hardState,
     entries,
     stored: databaseIndex,
-    // The snapshot is JSON. A match outside its member list only selects another placeholder.
+    // Search the snapshot's JSON as plain text. A false match is harmless: it only selects another placeholder URL.
     isTaken: (url) => snapshot !== undefined && Buffer.from(snapshot.data).includes(url),
   });
   logger.named("node/member/data/open-data").info("forcing restart member", {

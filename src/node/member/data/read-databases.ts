@@ -17,6 +17,7 @@ export interface DatabaseSummary {
 }
 
 /**
+ * Returns a summary of each database in a folder.
  * @param folder `member/snap`. It has two databases only after an interrupted migration.
  * @throws EnvironmentError backend_damaged, or another code if a file cannot be read.
  */

@@ -27,14 +27,17 @@ interface NewMember {
   readonly name: string;
   readonly dataDir: string;
   readonly walDir: string;
-  /** Maps the snapshot's revision to the first one of the new cluster. All earlier ones count as compacted. */
+  /** Maps the snapshot's revision to the new cluster's first revision. All earlier revisions count as compacted. */
   readonly bumpTo: ((latest: number) => number) | undefined;
   readonly clearsAlarms?: boolean;
   readonly leaseTtlSeconds?: number;
   readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
 
-/** Writes the log last, because a directory without a log does not count as a member's. @returns the revision. */
+/**
+ * Writes the data directory, and returns the revision of its database. The log is written last, so that an interrupted
+ * restore is not mistaken for a member's data.
+ */
 export async function restoreMember({
   path,
   founded,

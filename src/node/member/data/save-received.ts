@@ -3,7 +3,10 @@ import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import { checkReceived } from "#node/storage/transfer/check-received.ts";
 import type { MemberData } from "./open-data.ts";
 
-/** @throws RefusedError, EnvironmentError, or any error from `body`. The caller reports it to the sender. */
+/**
+ * Saves and validates a received database.
+ * @throws RefusedError, EnvironmentError, or any error from `body`. The caller reports it to the sender.
+ */
 export async function saveReceived(
   { snapshots, databases }: Pick<MemberData, "snapshots" | "databases">,
   index: number,
@@ -11,7 +14,8 @@ export async function saveReceived(
   format: DatabaseFormat,
 ): Promise<void> {
   if (format === "sqlite") {
-    // Unlike etcd, a node waits long enough for its response, so the check ends before Raft sees the snapshot.
+    // Only a quorate node sends SQLite, and unlike etcd it waits long enough for our response. So the check can finish
+    // before Raft sees the snapshot.
     await snapshots.savePrepared(index, body, (path) => checkReceived({ path, index }));
     return;
   }

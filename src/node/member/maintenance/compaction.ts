@@ -6,8 +6,8 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 
 /**
- * A compaction with more batches waits for its hash before it continues. Together they would leave little of a shared core
- * to the requests, and SQLite's log would keep every deletion until the hash has ended.
+ * After this many batches, a compaction waits for its hash before it continues. Running both would leave requests
+ * little time on a shared core, and SQLite's log would have to keep every deletion until the hash is finished.
  */
 const BATCHES_BESIDE_HASH = 20;
 
@@ -48,8 +48,8 @@ export class CompactionRunner {
 
   /**
    * Starts removing revisions. Call at start-up and after each compaction request.
-   * @param hashed Resolves when the compaction's hash has ended. A busy runner ignores it, so that a series of
-   *   compactions cannot postpone the removal forever.
+   * @param hashed Resolves when the compaction's hash is finished. A busy runner ignores it, so that a series of
+   * compactions cannot postpone the removal forever.
    */
   begin(hashed?: Promise<void>): void {
     if (this.#timer !== undefined) return;

@@ -7,7 +7,10 @@ import type { V3Machine } from "#node/state/v3-machine.ts";
 import type { BackendView } from "#node/storage/backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
-/** A backend allows eight views at a time. The rest are left for peer snapshots and compactions. */
+/**
+ * How many reads may run at once. A backend allows eight views, and the rest are left for peer snapshots and
+ * compactions.
+ */
 const RUNNING_MAX = 3;
 
 /** The maximum queue length. Further reads fail with tooManyRequests. */

@@ -13,7 +13,10 @@ import type { DatabaseReads } from "./database-reads.ts";
 
 /** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
 const KEPT_MAX = 10;
-/** A large database takes longer to hash than the client of a compaction should wait. */
+/**
+ * How long a compaction's response may wait for its hash. Hashing a large database takes longer than a client should
+ * wait.
+ */
 const STORED_WAIT_MS_MAX = 500;
 
 /** The hash of the keyspace up to a compacted revision. */
@@ -48,7 +51,8 @@ export class KeyspaceHashes {
   }
 
   /**
-   * @param revision 0 means the current revision. A negative one precedes all revisions.
+   * Returns the hash of the keyspace up to a revision.
+   * @param revision 0 means the current revision. A negative revision precedes all others.
    * @throws EnvironmentError, RefusedError, RpcError tooManyRequests, the reason of `signal`.
    */
   async at(revision: number, signal?: AbortSignal): Promise<KeyspaceHash> {
@@ -69,7 +73,7 @@ export class KeyspaceHashes {
     return revision > current ? { type: "futureRevision" } : undefined;
   }
 
-  /** @param view Must have been taken in this turn of the event loop. */
+  /** Computes a hash from a view. @param view Must have been taken in this turn of the event loop. */
   async #read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
     const { revision: current, compactRevision } = kv;
     // A compaction may have happened while this read was queued.
@@ -79,7 +83,10 @@ export class KeyspaceHashes {
     return { type: "hash", revision: current, hash, compactRevision };
   }
 
-  /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
+  /**
+   * Stores a compaction's hash before its revisions are removed. `before` is the previous compact revision. Never
+   * rejects.
+   */
   compacted(revision: number, before: number): Promise<void> {
     this.#latest = this.#store(revision, before);
     return this.#latest;
@@ -94,7 +101,8 @@ export class KeyspaceHashes {
   }
 
   async #store(revision: number, before: number): Promise<void> {
-    // Without a thread, the hash would pause every upgraded member at the same moment.
+    // After quorate's files were upgraded on disk, this process cannot start a thread. Skip the hash, because computing
+    // it on the main thread would pause every upgraded member at the same moment.
     if (isUpgraded()) {
       this.#log.warn("skipped a compaction's hash after an upgrade; restart this member", { revision });
       return;

@@ -9,7 +9,10 @@ import type { Logger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { Backend, BackendView } from "#node/storage/backend.ts";
 
-/** A file with a smaller share of used pages is sent as bbolt, because converting that is cheaper than sending the rest. */
+/**
+ * If less than this share of the SQLite file is in use, it is sent as bbolt: converting the used pages is then cheaper
+ * than sending the free ones.
+ */
 const USED_SHARE_MIN = 1 / 3;
 
 interface Held {
@@ -30,7 +33,8 @@ export class PeerDatabases {
   /** Pairs the backend's current state with the snapshot at `index`. */
   take(index: number, backend: Backend): void {
     this.drop(index);
-    // After an upgrade, a view runs on the main thread, which the sync of an SQLite copy would block.
+    // After quorate's files were upgraded on disk, views run on the main thread, and syncing an SQLite copy would block
+    // it.
     const prefersSqlite = backend.sizeInUse >= USED_SHARE_MIN * backend.size && !isUpgraded();
     try {
       const view = backend.takeView(prefersSqlite);

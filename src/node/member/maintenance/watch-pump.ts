@@ -24,7 +24,7 @@ export class WatchPump {
     this.#hub.onBehind = undefined;
   }
 
-  /** Deferred, so that a new watcher receives its "created" response first. */
+  /** Starts delivering in a later turn, so that a new watcher receives its "created" response first. */
   #schedule(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;

@@ -66,7 +66,7 @@ export class V2AuthStore {
     return value === "true";
   }
 
-  /** @returns undefined if the record is missing or unreadable. */
+  /** Returns a user, or undefined if the record is missing or unreadable. */
   user(name: string): V2User | undefined {
     const json = this.#recordOf("users", name);
     return json === undefined ? undefined : userOf(json);
@@ -179,7 +179,10 @@ export class V2AuthStore {
     return this.#node.store.get(`${ROOT_PATH}${path}`, false, false, nowNanoseconds());
   }
 
-  /** Names with a slash are never found. They could otherwise reach keys that any client may write (`../../1/key`). */
+  /**
+   * Reads the JSON of a user or role. A name with a slash is never found, because `../../1/key` could otherwise reach a
+   * key that any client may write.
+   */
   #recordOf(kind: "users" | "roles", name: string): string | undefined {
     const event = name.includes("/") ? undefined : this.#read(`/${kind}/${name}`);
     return event === undefined || event instanceof V2Error ? undefined : (event.node.value ?? "");
@@ -191,7 +194,7 @@ export class V2AuthStore {
     return result;
   }
 
-  /** @returns undefined if the key does not exist. */
+  /** Reads a key with a quorum read. Returns undefined if the key does not exist. */
   async #readThroughLog(path: string): Promise<string | undefined> {
     try {
       const event = await this.#propose({ method: "QGET", path: `${ROOT_PATH}${path}` });

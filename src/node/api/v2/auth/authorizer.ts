@@ -26,7 +26,10 @@ export class Authorizer {
     this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   }
 
-  /** @param key The requested path after `/v2/keys`. */
+  /**
+   * Checks whether the request's user, or else the guest role, may access a key.
+   * @param key The requested path after `/v2/keys`.
+   */
   mayAccessKey(request: ApiRequest, key: string, isRecursive: boolean): boolean | Promise<boolean> {
     if (!this.#store.enabled) return true;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";

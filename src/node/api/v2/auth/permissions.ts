@@ -59,7 +59,10 @@ export function withRootRole(user: V2User): V2User {
 
 // ---- access
 
-/** @param isRecursive Whether the pattern must also cover all keys below `key`. */
+/**
+ * Checks a key against a role's patterns.
+ * @param isRecursive Whether the pattern must also cover all keys below `key`.
+ */
 export function roleAllows(role: V2Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
   if (role.role === ROOT) return true;
   const patterns = (isWrite ? role.permissions.write : role.permissions.read) ?? [];
@@ -72,7 +75,11 @@ export function roleAllows(role: V2Role, key: string, isWrite: boolean, isRecurs
 
 // ---- changes
 
-/** @param passwordHash The new hash, or "" to keep the password. @throws AuthRefusal */
+/**
+ * Applies a change's grants, revocations and password to a user.
+ * @param passwordHash The new hash, or "" to keep the password.
+ * @throws V2AuthError if a role is granted twice, or revoked without having been granted.
+ */
 export function mergeUser(old: V2User, change: V2User, passwordHash: string): V2User {
   const roles = new Set(old.roles ?? []);
   for (const role of change.grant ?? []) {
@@ -93,7 +100,10 @@ export function mergeUser(old: V2User, change: V2User, passwordHash: string): V2
   };
 }
 
-/** @throws AuthRefusal */
+/**
+ * Applies a change's grants and revocations to a role.
+ * @throws V2AuthError if a pattern is granted twice.
+ */
 export function mergeRole(old: V2Role, change: V2Role): V2Role {
   const granted = change.grant === undefined ? old.permissions : grant(old.permissions, change.grant);
   const permissions = change.revoke === undefined ? granted : revoke(granted, change.revoke);
@@ -154,7 +164,7 @@ function encodeNames(names: Names): string {
   return names === null ? "null" : `[${names.map(goString).join(",")}]`;
 }
 
-/** @returns undefined if Go could not decode the value as a user. */
+/** Decodes a user. Returns undefined for JSON that Go could not decode as a user. */
 export function decodeUser(json: Json | undefined): V2User | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const user = textOf(fieldOf(json, "user"));
@@ -167,7 +177,7 @@ export function decodeUser(json: Json | undefined): V2User | undefined {
   return { user, password, roles, grant: granted, revoke: revoked };
 }
 
-/** @returns undefined if Go could not decode the value as a role. */
+/** Decodes a role. Returns undefined for JSON that Go could not decode as a role. */
 export function decodeRole(json: Json | undefined): V2Role | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const role = textOf(fieldOf(json, "role"));
@@ -182,7 +192,7 @@ export function decodeRole(json: Json | undefined): V2Role | undefined {
   return { role, permissions, grant: granted, revoke: revoked };
 }
 
-/** Go decodes null as the zero value of any type. */
+/** Decodes null as "", because Go decodes null as the zero value of any type. */
 function textOf(json: Json | undefined): string | undefined {
   if (json === undefined || json === null) return "";
   return typeof json === "string" ? json : undefined;

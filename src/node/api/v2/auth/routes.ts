@@ -65,7 +65,7 @@ export class AuthRoutes {
     if (request.method === "GET") return this.#ok(`{"enabled":${this.#store.enabled}}`);
     if (request.method !== "PUT" && request.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
     return this.#asRoot(request, async () => {
-      // etcd also reads the flag here, and `/v2/stats/store` counts every read.
+      // Read the flag although it is not needed: etcd reads it here, and `/v2/stats/store` counts every read.
       void this.#store.enabled;
       await (request.method === "PUT" ? this.#store.enable() : this.#store.disable());
       return this.#done();
@@ -107,7 +107,7 @@ export class AuthRoutes {
     return body === undefined ? undefined : firstJsonValue(body.toString());
   }
 
-  /** No parameter is used, but etcd rejects a malformed query. */
+  /** These routes take no parameters, but etcd still rejects a malformed query. */
   #checkQuery(request: ApiRequest): void {
     const { error } = parseParameters(request.query);
     if (error !== undefined) throw new RefusedError("bad_query", error);
@@ -131,7 +131,10 @@ export class AuthRoutes {
     return this.#ok(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
   }
 
-  /** @param missing How to treat a role that does not exist. */
+  /**
+   * Encodes a user together with the full definition of each role.
+   * @param missing How to treat a role that does not exist.
+   */
   #withRoles({ user, roles }: V2User, missing: "skip" | "refuse"): string {
     const found: string[] = [];
     for (const name of roles ?? []) {

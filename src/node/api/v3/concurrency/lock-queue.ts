@@ -94,7 +94,7 @@ export class LockQueue {
   async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
     for (;;) {
       const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
-      // The call may wait for its turn much longer than it holds any keys.
+      // Release the memory reserved for the response, because the call may now wait for the lock for a long time.
       call.reservation?.release();
       if (found === undefined) return;
       const key = latin1Of(found.key);
@@ -167,7 +167,7 @@ function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd
   return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
 }
 
-/** The keyspace returns its pairs encoded, and a decoded response has them as objects. */
+/** Decodes a key-value pair if necessary. Pairs are still encoded if they come straight from the keyspace. */
 export function decodedKeyValue(kv: KeyValue | Encoded): KeyValue {
   return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
 }
@@ -193,7 +193,10 @@ export function isCancellation(error: unknown): boolean {
   return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
 }
 
-/** Waits for the removal of a waiter's key, so that later waiters need not wait for its lease. It may fail. */
+/**
+ * Waits for the deletion of a waiter's key, and ignores an RpcError. If the deletion fails, later waiters have to wait
+ * until the key's lease expires.
+ */
 export async function giveUp(removal: Promise<unknown>): Promise<void> {
   try {
     await removal;

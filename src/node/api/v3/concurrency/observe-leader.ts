@@ -9,7 +9,9 @@ import type { PacedWriter } from "../paced-writer.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";
 import { decodedKeyValue, endOf, firstCreated, type LockQueue } from "./lock-queue.ts";
 
-/** Resolves when the stream has ended. Like etcd, it reports no RpcError to the client. */
+/**
+ * Streams the leader, and resolves when the stream has ended. Like etcd, it does not report an RpcError to the client.
+ */
 export async function observeLeader(
   context: V3Context,
   queue: LockQueue,

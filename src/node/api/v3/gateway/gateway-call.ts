@@ -40,7 +40,7 @@ export class GatewayCall implements Call {
   #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
 
-  /** @param sendError Answers a call that is aborted, for example at its deadline. */
+  /** @param sendError Sends the error when the call is aborted, for example at its deadline. */
   constructor(options: GatewayCallOptions, sendError: (error: RpcError) => void) {
     this.path = options.path;
     this.remoteAddress = options.remoteAddress;
@@ -103,7 +103,7 @@ export class GatewayCall implements Call {
     if (this.finish(RPC_ERRORS.canceled.code)) this.#cancel(RPC_ERRORS.canceled);
   }
 
-  /** Ends the call with a status that its handler has not chosen, so the handler sees a cancellation. */
+  /** Ends the call from outside its handler. The client gets `status`, and the handler sees a cancellation. */
   abort(status: RpcError): void {
     if (!this.finish(status.code)) return;
     this.#sendError(status);

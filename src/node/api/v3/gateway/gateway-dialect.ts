@@ -16,7 +16,10 @@ export interface GatewayDialect {
   readonly ignoresUnknownEnums: boolean;
 }
 
-/** @param serverVersion The etcd release that the node presents, for example `3.6.14`. */
+/**
+ * Returns the dialect of an etcd release.
+ * @param serverVersion The release that the node presents, for example `3.6.14`.
+ */
 export const gatewayDialect = (serverVersion: string): GatewayDialect =>
   isAtLeast(serverVersion, "3.6") ? V2 : V1;
 

@@ -30,7 +30,7 @@ export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly dialect: GatewayDialect;
   /** The size limit for one JSON value in the body. */
   readonly jsonBytesMax: number;
-  /** Called whenever no part of a value is buffered any more. */
+  /** Called whenever the input buffer has been emptied. */
   readonly onConsumed: () => void;
   /** Called once, before the first line is written. */
   readonly sendHead: (status: number, headers: HeaderList) => void;
@@ -78,7 +78,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#isEnded = true;
       this.#read();
     });
-    // The response's `close` event cancels the call.
+    // Ignore read errors: the response's `close` event follows, and cancels the call.
     incoming.on("error", () => undefined);
   }
 

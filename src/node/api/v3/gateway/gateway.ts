@@ -40,8 +40,8 @@ import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-sock
 const JSON_SIZE_FACTOR = 4;
 
 /**
- * The rejection of a body that is larger than any message is delayed at this rate, by half a second for 8 MiB. Just
- * reading such bodies would keep the node busy if a client repeated its request at once.
+ * If a rejected body is larger than any message, the error response is delayed by 1 ms for this many bytes, which is
+ * half a second for 8 MiB. Otherwise a client that retries at once could keep the node busy just reading its requests.
  */
 const REJECTED_BYTES_PER_MS = 16 * 1024;
 
@@ -103,7 +103,11 @@ export class Gateway {
     return plainError(400, NAME_IGNORED);
   }
 
-  /** @param path A clean path under `/v3/`. @param extra Headers that are added to every response. */
+  /**
+   * Serves a request over HTTP or a WebSocket.
+   * @param path A clean path under `/v3/`.
+   * @param extra Headers that are added to every response.
+   */
   handle(incoming: IncomingMessage, outgoing: ServerResponse, path: string, extra: HeaderList): void {
     const route = this.#routes.get(path);
     const upgrade = takeUpgrade(incoming, outgoing);
@@ -174,7 +178,7 @@ export class Gateway {
     callOptions: GatewayCallOptions,
   ): void {
     let parts: JsonParts | undefined;
-    // An error after the first part can only break the connection.
+    // Once the first part has been sent, the only way to report an error is to break the connection.
     const sendError = (error: RpcError): unknown => (parts === undefined ? refuse(error) : body.destroy());
     const call = new GatewayCall(callOptions, sendError);
     call.startParts = (length) => {
@@ -284,7 +288,7 @@ export class Gateway {
 const NAME_IGNORED =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
-/** @returns An RpcError if the timeout header is invalid. */
+/** Builds a call's options from the request and its headers. Returns an RpcError if the timeout header is invalid. */
 function callOptionsOf(
   incoming: IncomingMessage,
   headers: IncomingHttpHeaders,
@@ -296,7 +300,7 @@ function callOptionsOf(
     return new RpcError(Code.invalidArgument, `invalid grpc-timeout: ${String(timeout)}`);
   return {
     path,
-    // grpc-gateway also passes on the standard headers, under other names that no handler reads.
+    // grpc-gateway also forwards the standard headers under other names. We omit them, because no handler reads them.
     metadata: (name) =>
       (name === "authorization" ? headers.authorization : undefined) ??
       headers[`grpc-metadata-${name}`]?.toString(),
@@ -308,7 +312,10 @@ function callOptionsOf(
   };
 }
 
-/** Encodes the first value in a body. An empty body has no fields. @throws RpcError invalidArgument */
+/**
+ * Converts the first JSON value in a body to an encoded message. An empty body gives a message without fields.
+ * @throws RpcError invalidArgument
+ */
 function* firstMessage(
   body: Uint8Array,
   request: MessageDescriptor,

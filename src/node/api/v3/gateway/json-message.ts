@@ -19,17 +19,17 @@ import { ENUMS } from "#wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { messageNamed } from "./message-json.ts";
 
-/** The limit on nested messages. It equals that of the binary decoder (src/wire/proto/wire.ts). */
+/** The limit on the nesting of messages. The binary decoder has the same limit (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
 
-/** Characters of an unknown name that an error message repeats. */
+/** How many characters of an unknown name are quoted in an error message. */
 const QUOTED_LENGTH_MAX = 100;
 
-/** The size limit divided by this number limits the JSON values in a request: 65,536 by default. */
+/** A request may contain one JSON value for this many bytes of the size limit, which makes 65,536 values by default. */
 const BYTES_PER_VALUE = 128;
 const VALUES_MIN = 1024;
 
-/** The cost of reading a value, apart from its text, for a `StepMeter`. */
+/** The fixed cost that a `StepMeter` is charged for each value, in addition to the length of its text. */
 const VALUE_BYTES = 512;
 
 /** A splitter for requests of up to `jsonBytesMax` bytes. */
@@ -42,6 +42,7 @@ export const UNEXPECTED_END = new RpcError(Code.invalidArgument, "invalid JSON: 
 export type Fields = Readonly<Record<string, unknown>>;
 
 /**
+ * Parses a message in steps.
  * @param bytes One complete value that has passed a `JsonSplitter`.
  * @returns The fields of the message, keyed by the property names of its generated type.
  * @throws RpcError invalidArgument
@@ -75,7 +76,7 @@ class JsonMessage {
     return this.#message(descriptor, 0);
   }
 
-  /** Counts one value, and the text since the last one. */
+  /** Charges the meter for one value and for the text read since the last call. Returns true if it is time to yield. */
   #endsStep(): boolean {
     const length = this.#at - this.#meteredAt;
     this.#meteredAt = this.#at;
@@ -161,7 +162,7 @@ class JsonMessage {
     return this.#text[this.#at] === "n";
   }
 
-  /** @param goType The Go type that etcd decodes into, for the error message. */
+  /** Consumes an opening bracket. @param goType The Go type that etcd decodes into, for the error message. */
   #enter(start: string, goType: string): void {
     if (this.#text[this.#at] !== start) throw mismatch(this.#scalar(), goType);
     this.#at += 1;
@@ -230,7 +231,7 @@ const RANGES = {
   uint64: [0n, 2n ** 64n - 1n],
 } as const;
 
-/** @param raw The source text of the value. */
+/** Converts a JSON scalar to the field's type. @param raw The source text of the value. */
 function scalarOf(raw: string, field: FieldDescriptor): unknown {
   const kind = field.kind === "message" ? "bytes" : field.kind;
   const isText = raw.startsWith('"');
@@ -265,7 +266,7 @@ function numberOfName(raw: string, type = ""): number {
   return number;
 }
 
-/** The content of a string is parsed as if it were not quoted. */
+/** Parses an integer and checks its range. The number may be in quotes. */
 function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
   if (raw.length > NUMBER_LENGTH_MAX) throw refused(NUMBER_TOO_LONG);
   const json = raw.startsWith('"') ? validated(raw.slice(1, -1)).trim() : raw;
@@ -277,7 +278,7 @@ function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
   return value;
 }
 
-/** @throws RpcError invalidArgument unless the text is exactly one JSON value. */
+/** Returns the text unchanged. @throws RpcError invalidArgument unless it is exactly one JSON value. */
 function validated(text: string): string {
   try {
     parseJson(text);
@@ -293,14 +294,14 @@ function saturated(value: bigint): number {
   return Math.max(min, Math.min(max, Number(value)));
 }
 
-/** Line breaks are ignored. */
+/** Decodes base64 like Go, which ignores line breaks. */
 function bytesOfBase64(text: string): Uint8Array {
   const fault = faultOfBase64(text);
   if (fault !== undefined) throw refused(`illegal base64 data at input byte ${fault}`);
   return new Uint8Array(Buffer.from(text, "base64"));
 }
 
-/** @returns The position at which Go rejects the text, or undefined for valid base64. */
+/** Returns the position at which Go rejects the text, or undefined for valid base64. */
 function faultOfBase64(text: string): number | undefined {
   const afterBreaks = (from: number): number => from + text.slice(from).search(/[^\r\n]|$/);
   const end = /^[A-Za-z0-9+/\r\n]*/.exec(text)?.[0].length ?? 0;
@@ -323,7 +324,11 @@ function countLineBreaks(text: string): number {
   return count;
 }
 
-/** @param raw The source text of the value. @param detail Text to append to the name of its JSON type. */
+/**
+ * Builds Go's error for a value of the wrong type.
+ * @param raw The source text of the value.
+ * @param detail Text to append to the name of its JSON type.
+ */
 function mismatch(raw: string, goType: string, detail = ""): RpcError {
   const jsonType =
     { "{": "object", "[": "array", '"': "string", t: "bool", f: "bool" }[raw.charAt(0)] ?? "number";

@@ -17,7 +17,10 @@ export class JsonParts {
     for (const event of ["drain", "close"]) body.on(event, () => this.#onRoom?.());
   }
 
-  /** @param part Has at least one field. If it has a list, it has nothing else. */
+  /**
+   * Writes a part, and resolves when the body has room for more.
+   * @param part Must have at least one field. A list must be the only field of its part.
+   */
   write(part: Uint8Array): Promise<void> {
     return new Promise((resolve) => {
       this.#onRoom = resolve;
@@ -25,7 +28,7 @@ export class JsonParts {
     });
   }
 
-  /** @param part Has no list. */
+  /** Writes the last part and ends the body. @param part Must not contain a list. */
   end(part: Uint8Array): void {
     this.#body.end(`${this.#textOf(part)}}`);
   }

@@ -1,4 +1,7 @@
-/** Writes encoded messages to a body as JSON, in order. A long one is converted in steps, as fast as the client reads. */
+/**
+ * Writes encoded messages to a body as JSON, in order. Long messages are converted in steps, as fast as the client
+ * reads.
+ */
 
 import type { Writable } from "node:stream";
 import type { Lane } from "#lib/limits/scheduler.ts";
@@ -9,7 +12,9 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { isShortMessage, jsonFragments, messageJson } from "./message-json.ts";
 
-/** The cost of converting a short message or field, apart from its text, for a `StepMeter`. */
+/**
+ * The fixed cost that a `StepMeter` is charged for each short message or field, in addition to the length of its text.
+ */
 const FRAGMENT_BYTES = 2048;
 
 export interface JsonWriterOptions {
@@ -21,7 +26,10 @@ export interface JsonWriterOptions {
   readonly logger: Logger;
 }
 
-/** Each message ends with a write of a string, and its earlier pieces are bytes. A WebSocket relies on that. */
+/**
+ * The last piece of each message is written as a string, and earlier pieces as Buffers. The WebSocket body uses this to
+ * find where a message ends.
+ */
 export class JsonWriter {
   readonly #body: Writable;
   readonly #options: JsonWriterOptions;
@@ -49,7 +57,10 @@ export class JsonWriter {
     return this.#queuedBytes + this.#body.writableLength;
   }
 
-  /** Writes a message between two texts. @returns false if the next message should wait for `onDrain`. */
+  /**
+   * Writes a message between `before` and `after`.
+   * @returns False if the next message should wait for `onDrain`.
+   */
   write(message: Uint8Array, before = "", after = ""): boolean {
     const { response, account } = this.#options;
     if (this.#queue.length === 0 && isShortMessage(message))

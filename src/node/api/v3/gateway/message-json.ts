@@ -30,7 +30,7 @@ export function errorChunk({ code, message }: RpcError): string {
 export const messageNamed = (name = ""): MessageDescriptor =>
   must(MESSAGES[name], () => `no message ${name}`);
 
-/** @param message A value of the generated type, in which nested messages are decoded. */
+/** Converts a message to JSON. @param message A value of the generated type, with its nested messages decoded. */
 export function messageJson(message: object, { fields }: MessageDescriptor): string {
   let text = "";
   for (const field of fields) {
@@ -49,7 +49,7 @@ const SHORT_MESSAGE_BYTES = 8192;
 /** A multiple of three, so that only the last part of a value has base64 padding. */
 const BASE64_PART_BYTES = 3 * 16_384;
 
-/** Whether a message, or its JSON, is converted in one step. */
+/** Whether a message, encoded or as JSON, is short enough to be converted in one step. */
 export const isShortMessage = ({ length }: Uint8Array): boolean => length <= SHORT_MESSAGE_BYTES;
 
 /**

@@ -15,12 +15,18 @@ import type { Upgrade } from "#wire/server/upgrade.ts";
 export interface WebSocketStream {
   /** The client's messages, each followed by a newline. */
   readonly incoming: Readable;
-  /** A string ends a message, and bytes begin or continue it. Like etcd, ending it closes the connection without a close frame. */
+  /**
+   * Writing a Buffer begins or continues a message, and writing a string ends it. Ending the stream closes the
+   * connection without a close frame, as etcd does.
+   */
   readonly body: Writable;
 }
 
 const NEWLINE = Buffer.from("\n");
-/** The library handles all frames of a piece at once, and a frame can have as few as six bytes. */
+/**
+ * How many bytes the `ws` library is given at a time. It handles all frames in a piece without a pause, and a frame can
+ * be as short as six bytes.
+ */
 const PIECE_BYTES = 512;
 const BEARER = "Bearer";
 
@@ -34,7 +40,7 @@ export class WebSockets {
   }
 
   async accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): Promise<void> {
-    // The library has no error listener yet. A `close` event follows every error.
+    // Ignore errors until the library has added its own listener. A `close` event follows every error.
     socket.on("error", () => undefined);
     this.#server ??= await openServer(this.#messageBytesMax);
     this.#server.handleUpgrade(request, socket, head, (webSocket) => open(streamOf(webSocket, socket)));
@@ -45,7 +51,7 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
   const lane = laneOf(socket);
   let isFull = false;
   let isWaiting = false;
-  // With a `readable` listener, the library gets only the bytes that this function reads.
+  // A `readable` listener stops the socket from flowing, so the library only gets the bytes that this function reads.
   const feed = (): void => {
     while (!isWaiting) {
       if (isFull) return;

@@ -18,7 +18,7 @@ export interface EventBatch {
 
 export type WatchRange = Pick<WatchOptions, "key" | "rangeEnd" | "startRevision" | "noPut">;
 
-/** Its owner must call `close`. */
+/** The owner of an iterator must call `close`. */
 export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #node: V3NodePort;
   readonly #streams: OpenStreams;
@@ -28,7 +28,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
   #batch: WatchBatch | undefined = undefined;
   #error: RpcError | undefined = undefined;
   #wake: (() => void) | undefined = undefined;
-  /** Unlike `onCancel`, an abort listener can be removed. That matters because one call may open many watches. */
+  /** An abort listener, because an `onCancel` listener cannot be removed and one call may open many watches. */
   readonly #onAbort = (): void => this.fail(this.#call.signal.reason as RpcError);
 
   /** @param call Cancelling this call ends the watch. */
@@ -60,7 +60,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
     this.#wake?.();
   }
 
-  /** @throws RpcError if the watch has ended. */
+  /** Waits for the next batch of events. @throws RpcError if the watch has ended. */
   async next(): Promise<EventBatch> {
     while (this.#batch === undefined) {
       if (this.#error !== undefined) throw this.#error;

@@ -33,17 +33,17 @@ const PROGRESS_MS_MIN = 100;
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
 const NO_WATCH_ID = -1;
 
-/** The estimated memory for all watches of a member, which is about a million watches. More are rejected. */
+/** The limit on the estimated memory of all watches on a member, enough for about a million. More are rejected. */
 const ALL_BYTES_MAX = 2 ** 30;
 /** A stream may use this much for watches even when the member has reached its limit. */
 const FAIR_BYTES = 4096;
-/** The estimate for one watch, without its keys. */
+/** The estimated bytes for one watch, without its keys. */
 const WATCH_BYTES = 1024;
 
 const TOO_MANY = "etcdserver: too many watches on this member; cancel some or use another member";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
-/** Any other auth error is reported as "permission denied". */
+/** The auth errors that are reported unchanged. Any other is reported as "permission denied". */
 const REPORTED_ERRORS: readonly RpcError[] = [
   RPC_ERRORS.invalidAuthToken,
   RPC_ERRORS.authOldRevision,
@@ -103,7 +103,9 @@ export class WatchStream implements WatchReceiver, OpenStream {
     return !this.#lacksRoom;
   }
 
-  /** Never throws: the store calls it, and an exception there would stop the node. */
+  /**
+   * Sends a batch of events. It never throws, because the store calls it and an exception there would stop the node.
+   */
   events(watch: Watch, batch: WatchBatch): void {
     try {
       this.#context.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
@@ -248,7 +250,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#refuseWith(goErrorText(reported));
   }
 
-  /** An unknown id gets no response. */
+  /** Cancels a watch. An unknown id gets no response. */
   #cancel(id: number): void {
     const open = this.#byId.get(id);
     if (open === undefined) return;
@@ -259,7 +261,10 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#respond({ watchId: id, canceled: true });
   }
 
-  /** Sends nothing if any watch lags, because progress promises that all events up to its revision were sent. */
+  /**
+   * Responds to a progress request. It sends nothing if any watch lags, because a progress notification promises that
+   * all events up to its revision were sent.
+   */
   #sendStreamProgress(): void {
     if (this.#byId.size === 0) return;
     for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
