@@ -168,7 +168,9 @@ class MemberLifecycle {
       registry,
       gateway: this.#openGateway(node, v3Api),
       ui: this.#openUi(node, v3Api),
-      setLogLevel: (level) => void (this.#log.level = level),
+      setLogLevel: (level) => {
+        this.#log.level = level;
+      },
       logger: this.#log.logger,
     });
     this.#api = api;

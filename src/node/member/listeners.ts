@@ -251,8 +251,8 @@ export function warnOfIgnoredTls(
   given: { readonly certificate: boolean; readonly clientCertAuth: boolean },
   logger: Logger,
 ): void {
-  const [scheme, flag] =
-    which === "client" ? ["http or unix", "--client-cert-auth"] : ["HTTP", "--peer-client-cert-auth"];
+  const scheme = which === "client" ? "http or unix" : "HTTP";
+  const flag = which === "client" ? "--client-cert-auth" : "--peer-client-cert-auth";
   for (const url of urls.filter((each) => !isSecure(each))) {
     const field = { [`${which}-url`]: url.text };
     if (given.certificate) {

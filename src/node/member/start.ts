@@ -88,8 +88,12 @@ async function runNode(options: StartOptions, data: MemberData): Promise<Running
     await stopped;
   };
   let stopping: Promise<void> | undefined;
+  const stopOnce = (): Promise<void> => {
+    stopping ??= stop();
+    return stopping;
+  };
   const { v2: port, v3, reports, handlePeer } = services;
-  return { port, v3, reports, handlePeer, ready: engine.ready, stopped, stop: () => (stopping ??= stop()) };
+  return { port, v3, reports, handlePeer, ready: engine.ready, stopped, stop: stopOnce };
 }
 
 /** Connects a replica to the data directory and to a peer transport. */

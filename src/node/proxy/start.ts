@@ -11,7 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
-import { openClientListeners } from "../member/listeners.ts";
+import { openClientListeners, type Serving } from "../member/listeners.ts";
 import { isEmpty, openTlsSide } from "../member/node-tls.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
@@ -80,7 +80,7 @@ export async function startProxy(
     isReadonly,
     logger,
   });
-  const serving = {
+  const serving: Serving = {
     onRequest,
     onHttp2: tunnels.take,
     // HTTP/1.1 requests fail over one by one, but an HTTP/2 connection stays with one member.

@@ -12,9 +12,8 @@ export class HostAndOriginPolicy {
 
   /** A list that is empty or contains `*` allows everything. */
   constructor(cors: readonly string[], hostWhitelist: readonly string[]) {
-    [this.#origins, this.#hosts] = [cors, hostWhitelist].map((list) =>
-      list.length === 0 || list.includes("*") ? undefined : new Set(list),
-    );
+    this.#origins = toAllowList(cors);
+    this.#hosts = toAllowList(hostWhitelist);
   }
 
   /** Returns an error response if the Host header is not whitelisted (DNS rebinding, CVE-2018-5702). */
@@ -29,6 +28,11 @@ export class HostAndOriginPolicy {
     if (this.#origins === undefined) return ANY_ORIGIN;
     return this.#origins.has(origin) ? corsHeadersFor(origin) : [];
   }
+}
+
+/** Returns undefined if the list allows everything. */
+function toAllowList(list: readonly string[]): ReadonlySet<string> | undefined {
+  return list.length === 0 || list.includes("*") ? undefined : new Set(list);
 }
 
 function corsHeadersFor(origin: string): HeaderList {

@@ -26,7 +26,8 @@ export class V3Keys implements Keys {
   }
 
   async level(folder: string, from: string): Promise<Level> {
-    const [prefix = "", start = ""] = [folder, from].map((text) => latin1Of(keyOfText(text)));
+    const prefix = latin1Of(keyOfText(folder));
+    const start = latin1Of(keyOfText(from));
     const range = this.#range.bind(this);
     const { entries, next } = await listLevel(range, prefix, start, LEVEL_MAX);
     const times = await this.#timesLeft(entries.map((entry) => (entry.isFolder ? 0n : entry.found.lease)));
@@ -118,7 +119,8 @@ export class V3Keys implements Keys {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const isAnonymous = error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty;
-      const reason = isAnonymous ? "signIn" : error.code === Code.permissionDenied ? "denied" : "failed";
+      if (isAnonymous) throw new KeysRefusal("signIn", error.message, { cause: error });
+      const reason = error.code === Code.permissionDenied ? "denied" : "failed";
       throw new KeysRefusal(reason, error.message, { cause: error });
     }
   }

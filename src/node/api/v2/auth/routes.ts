@@ -135,12 +135,12 @@ export class AuthRoutes {
    * Encodes a user together with the full definition of each role.
    * @param missing How to treat a role that does not exist.
    */
-  #withRoles({ user, roles }: V2User, missing: "skip" | "refuse"): string {
+  #withRoles({ user, roles }: V2User, missing: "skip" | "reject"): string {
     const found: string[] = [];
     for (const name of roles ?? []) {
       const role = this.#store.role(name);
       if (role !== undefined) found.push(encodeRole(role));
-      else if (missing === "refuse") missingRecord("Role", name);
+      else if (missing === "reject") missingRecord("Role", name);
     }
     return `{"user":${goString(user)}${found.length === 0 ? "" : `,"roles":[${found.join(",")}]`}}`;
   }
@@ -149,7 +149,7 @@ export class AuthRoutes {
     if (request.method === "GET") {
       const user = this.#store.user(name) ?? missingRecord("User", name);
       this.#checkQuery(request);
-      return this.#ok(this.#withRoles(user, "refuse"));
+      return this.#ok(this.#withRoles(user, "reject"));
     }
     if (request.method === "DELETE") {
       await this.#store.deleteUser(name);

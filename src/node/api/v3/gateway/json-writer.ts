@@ -66,7 +66,8 @@ export class JsonWriter {
     if (this.#queue.length === 0 && isShortMessage(message))
       return this.#body.write(before + messageJson(response.decode(message), response) + after);
     this.#queuedBytes += message.length;
-    if (this.#queue.push(this.#pieces(message, before, after)) === 1) this.#continue();
+    this.#queue.push(this.#pieces(message, before, after));
+    if (this.#queue.length === 1) this.#continue();
     this.#meter ??= account?.meter(() => this.#queuedBytes);
     this.#meter?.update();
     return false;

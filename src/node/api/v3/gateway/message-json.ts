@@ -67,8 +67,7 @@ export function* jsonFragments(
       descriptor.fields.find(({ number }) => number === reader.field),
       () => `${descriptor.name} has no field ${reader.field}`,
     );
-    const separator = open === undefined ? "{" : open.isRepeated === true ? "]," : ",";
-    const head = field === open ? "," : `${separator}"${field.name}":${field.isRepeated === true ? "[" : ""}`;
+    const head = formatFieldHead(open, field);
     open = field;
     if (field.kind === "message") {
       const nested = reader.bytes();
@@ -91,7 +90,16 @@ export function* jsonFragments(
       yield head + valueText(Array.isArray(value) ? value[0] : value, field);
     }
   }
-  yield open === undefined ? "{}" : open.isRepeated === true ? "]}" : "}";
+  if (open === undefined) yield "{}";
+  else yield open.isRepeated === true ? "]}" : "}";
+}
+
+/** Returns the text between the previous value and the next value of `field`. */
+function formatFieldHead(previous: FieldDescriptor | undefined, field: FieldDescriptor): string {
+  if (field === previous) return ",";
+  const name = `"${field.name}":${field.isRepeated === true ? "[" : ""}`;
+  if (previous === undefined) return `{${name}`;
+  return previous.isRepeated === true ? `],${name}` : `,${name}`;
 }
 
 const base64Of = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
