@@ -9,9 +9,15 @@ import type { Tally } from "#test/system/attacks/floods/send-flood.ts";
 import { runMain } from "./run-main.ts";
 
 const LIMITS: Limits = { medianRatio: 3, extraWorstMs: 250, megabytes: 500 };
-/** An attack's burst can outlast a second. Floods are steady, and there are hundreds of them. */
+/**
+ * How long each run lasts. An attack gets longer, because one of its bursts can take more than a second. A flood is a
+ * steady load, and there are hundreds of them.
+ */
 const SECONDS = { attack: 8, flood: 1 };
-/** A flood with a larger share of unexpected responses did not measure its handler. */
+/**
+ * If more than this share of a flood's responses is unexpected, the flood did not measure the handler that it was aimed
+ * at.
+ */
 const UNEXPECTED_SHARE_MAX = 0.5;
 
 const FLAGS = {

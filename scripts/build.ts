@@ -20,15 +20,23 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
 const S3 = "src/agent/backup/s3-destination.ts";
-/** They also share these libraries, which the service, the node and the commands would otherwise each contain. */
+/**
+ * All bundles also share these libraries, which the service, the node and the commands would otherwise each contain.
+ */
 const CERTIFICATE_LIBRARIES = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "acme-client"];
 const THREADS = globSync("src/{agent,discovery,node}/**/*-thread.ts", { cwd: root });
-/** A program of its own, which `quorate up` starts. */
+/** A separate program, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";
-/** The child process of an agent. It keeps its name, so that a running agent finds it after an upgrade. */
+/**
+ * The child process of an agent. Its file name is the same in every build, so that a running agent still finds it after
+ * an upgrade.
+ */
 const JOB = "src/agent/jobs/job-process.ts";
 
-/** Packages with native addons load from node_modules. ws uses the last two if they are installed. */
+/**
+ * Packages with native addons are loaded from node_modules. The last two are optional: ws uses them if they are
+ * installed.
+ */
 const NATIVE_PACKAGES = [
   "better-sqlite3",
   "@node-rs/bcrypt",
@@ -41,7 +49,10 @@ const PACKAGE_FOLDER = /^[^\0]*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 /** acme-client still exports its deprecated `forge` API, which we never call. It would bring all of node-forge. */
 const UNUSED_MODULES = { "./crypto/forge": false } as const;
 
-/** @param shared Source files to import from their own bundles. */
+/**
+ * Returns the options for one bundle.
+ * @param shared Source files to import from their own bundles.
+ */
 function bundle(input: string, shared: readonly string[] = []): BuildOptions {
   const modules = [...shared.map((file) => join(root, file)), ...CERTIFICATE_LIBRARIES];
   const paths = Object.fromEntries(modules.map((id) => [id, `./${parse(id).name}.js`]));
@@ -50,7 +61,7 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
     input,
     platform: "node",
     external: [...NATIVE_PACKAGES, ...Object.keys(paths)],
-    // Only a library's ES modules let the bundler leave out the parts that we never use.
+    // Prefer a library's ES modules, because only with those can the bundler leave out the parts that we never use.
     resolve: { alias: UNUSED_MODULES, mainFields: ["module", "main"] },
     makeAbsoluteExternalsRelative: false,
     output: {
@@ -62,7 +73,7 @@ function bundle(input: string, shared: readonly string[] = []): BuildOptions {
         groups: SERVERS.includes(input) ? [{ name: parse(input).name, tags: ["$initial"] }] : [],
       },
       comments: false,
-      // V8 keeps the source in memory, with two bytes for every character if a single one needs them.
+      // V8 keeps the source in memory, and uses two bytes for every character as soon as a single character needs them.
       charset: "ascii",
       sourcemap: true,
     },
@@ -75,7 +86,10 @@ const api: BuildOptions = {
   transform: { target: "node18", define: { "process.getBuiltinModule": "require" } },
 };
 
-/** One file, because the library imports its credential providers on demand, and an upgrade may have removed them by then. */
+/**
+ * The S3 library is bundled into one file. It normally imports its credential providers on demand, and an upgrade may
+ * have removed their files by then.
+ */
 const s3: BuildOptions = {
   ...bundle(S3, [ERRORS]),
   output: { ...bundle(S3, [ERRORS]).output, codeSplitting: false, minify: true },
@@ -117,5 +131,5 @@ writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
 writeFileSync(join(OUTPUT, "licenses.txt"), licensesOf([...new Set(packages)].toSorted()));
 
-// The setup of a clone takes this file as the sign of a complete build, so it comes last.
+// Build the declarations last, because the setup of a clone takes dist/index.d.ts as the sign of a complete build.
 await build(declarations);

@@ -1,6 +1,6 @@
 /**
- * Writes `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run it after a change to a `.proto` file:
- * `npm run generate:proto`. A convention test says when its output is out of date.
+ * Generates `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run `npm run generate:proto` after you change a
+ * `.proto` file. A convention test fails if the output is out of date.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { codecsText } from "./proto/codecs.ts";
 import { descriptorsText } from "./proto/descriptors.ts";
 import { generatedName, loadProtoFiles, PROTO } from "./proto/files.ts";
 
-/** Text of each generated file, by name. */
+/** Returns the text of each generated file, by file name. */
 export function generate(): Map<string, string> {
   const files = loadProtoFiles();
   const protoOf = new Map(

@@ -1,4 +1,4 @@
-/** The licence notice that must accompany a copy of a package. */
+/** Collects the licence notices that must be distributed with copies of our dependencies. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "#lib/assert.ts";
@@ -8,7 +8,8 @@ const SDK_PARTS = /^@aws-sdk\/(?:credential-provider-(?:http|login)|nested-clien
 export function licenseOf(folder: string): string {
   const read = (file: string): string => readFileSync(join(folder, file), "utf8");
   const { name, version } = JSON.parse(read("package.json")) as { name: string; version: string };
-  // The binary of a native addon is a package of its own, under the licence of the addon. Parts of the AWS SDK lack its file.
+  // The binary of a native addon is a separate package, which falls under the addon's licence. Some parts of the AWS
+  // SDK also ship without a licence file.
   const owner =
     /^(@node-rs\/\w+)-/.exec(name)?.[1] ?? (SDK_PARTS.test(name) ? "@aws-sdk/client-s3" : undefined);
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice|copyright)/i.test(file));
@@ -19,7 +20,7 @@ export function licenseOf(folder: string): string {
   return `== ${name} ${version}\n\n${text}`;
 }
 
-/** Prints a text that several packages share only once, after all their names. */
+/** Joins the notices of these packages. A text that several packages share appears only once, after all their names. */
 export function licensesOf(folders: readonly string[]): string {
   const groups = Map.groupBy(folders.map(licenseOf), (notice) => notice.replace(/.*\n/, ""));
   return [...groups]

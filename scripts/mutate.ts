@@ -108,7 +108,7 @@ await runMain("mutate", (argv) => {
   return 0;
 });
 
-/** Accepts a path with or without `src/`. */
+/** Resolves the folder or file to mutate. The path may be given with or without `src/`. */
 function findSource(given: string): string {
   const path = relative(root, given);
   const source = path.startsWith("src/") ? path : join("src", path);
@@ -123,7 +123,7 @@ function listDefaultTests(target: string): string[] {
   return [mirror, ...more.flatMap(([, paths]) => paths)];
 }
 
-/** Leaves out the files that need a process or a loader of their own. */
+/** Lists the test files under these paths, except for those that need a process or a loader of their own. */
 function findTests(paths: readonly string[]): string[] {
   const files = globSync(paths.map((path) => (path.endsWith(".ts") ? path : `${path}/**/*.test.ts`)));
   const tests = files.filter((file) => !/\.(?:isolated|mocked)\.test\.ts$/.test(file));
@@ -131,7 +131,10 @@ function findTests(paths: readonly string[]): string[] {
   return tests;
 }
 
-/** Stryker brings about 200 packages, which would slow down the first `npm start` if they were in package.json. */
+/**
+ * Installs Stryker on demand. It brings about 200 packages, which would slow down the first `npm start` if they were in
+ * package.json.
+ */
 function installStryker(): boolean {
   const source = "scripts/mutate/stryker";
   const lock = readFileSync(join(source, "package-lock.json"), "utf8");

@@ -77,7 +77,7 @@ async function main(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-/** Removes the result of an earlier run. */
+/** Removes the result of an earlier run, and returns the path. */
 function cleared(path: string): string {
   rmSync(path, { recursive: true, force: true });
   return path;

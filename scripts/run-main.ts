@@ -1,7 +1,10 @@
 /** Runs a script's `main` and sets the exit code. A usage error prints one line and exits with 2. */
 import { UsageError } from "#lib/errors.ts";
 
-/** @param name The prefix of error messages. */
+/**
+ * Calls `main` with the command line's arguments.
+ * @param name The prefix of error messages.
+ */
 export async function runMain(
   name: string,
   main: (argv: readonly string[]) => number | Promise<number>,

@@ -12,7 +12,7 @@ const PATHS = ["README.md", "docs", "deploy", "test/system/documents"];
 /** A whole version, and not a part of an address such as 10.0.2.0. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
 
-/** Names the release from which the upgrade examples start. */
+/** This script names the release from which the upgrade examples start. */
 const PREVIOUS_SCRIPT = "scripts/build-previous-release.sh";
 
 function edit(file: string, change: (text: string) => string): void {

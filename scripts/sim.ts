@@ -129,11 +129,11 @@ async function replay(kind: Kind, { seed, trace, lines }: SimOptions): Promise<n
   return outcome.failure === undefined ? 0 : 1;
 }
 
-/** @returns whether any seed failed. */
+/** Runs a series of seeds, and returns whether any of them failed. */
 async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: SimOptions): Promise<boolean> {
   const { run, states, faults } = SIMULATORS[kind];
   const report = new Report(states, faults);
-  // A run that hangs or is killed prints no summary, so the first seed comes first.
+  // Print the first seed now, because a run that hangs or is killed prints no summary.
   print(`${kind}: starting at seed ${from}`);
   const start = performance.now();
   const isDue = (seed: number): boolean =>

@@ -1,10 +1,10 @@
 /**
  * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/system/node-faults,
  * test/system/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
- * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces machines
- * (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore.
- * With `--of upkeep`, a cluster must survive a small quota, rolling refreshes and a failing bucket by itself.
- * With `--of public`, a stranger attacks a public service while its users boot clusters (test/system/public-attack).
+ * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces
+ * machines (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore. With
+ * `--of upkeep`, a cluster must survive a small quota, rolling refreshes and a failing bucket by itself. With
+ * `--of public`, an attacker floods a public service while its users boot clusters (test/system/public-attack).
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";

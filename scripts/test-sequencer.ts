@@ -1,4 +1,7 @@
-/** Starts the long test files first, so that no core is idle while one of them ends. vitest would go by the size of the file. */
+/**
+ * Starts the long test files first, so that no core sits idle while the last of them finishes. By default, vitest sorts
+ * by file size.
+ */
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const LONG = /(?:whole-life|-mixed|-differential|etcdctl-34)\.test\.ts$/;

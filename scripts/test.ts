@@ -5,7 +5,7 @@
 import { runTool } from "./tools.ts";
 
 const TIERS = ["quick", "stress", "interop", "system", "conventions"];
-/** A selection from the system tier. The names of its projects end with this word. */
+/** A selection from the system tier. The names of its vitest projects end with this word. */
 const SMOKE = "smoke";
 
 const args = process.argv.slice(2);
@@ -18,7 +18,7 @@ for (const tier of tiers) {
   process.exit(2);
 }
 
-// Tests start the built programs, because the build is published.
+// The tests start the built programs, because the build is what we publish.
 console.error("quorate: building quorate ...");
 await import("./build.ts");
 const projects = [...tiers].map((tier) => `--project=${tier === SMOKE ? `*-${tier}` : `${tier}*`}`);

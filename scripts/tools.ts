@@ -4,7 +4,7 @@ import { delimiter, dirname, join } from "node:path";
 
 export const root = join(import.meta.dirname, "..");
 
-/** @returns the tool's exit code; a tool that cannot start counts as 1. */
+/** Runs a tool and returns its exit code, or 1 if it cannot start. */
 export function runTool(name: string, args: readonly string[]): number {
   const path = [dirname(process.execPath), process.env["PATH"] ?? ""].join(delimiter);
   const done = spawnSync(join(root, "node_modules/.bin", name), args, {

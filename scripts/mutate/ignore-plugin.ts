@@ -1,4 +1,6 @@
-/** A Stryker plugin that leaves out wording, assertions, and the functions that are not in the sample. */
+/**
+ * A Stryker plugin that does not mutate the wording of messages, assertions, or functions that are not in the sample.
+ */
 import { createHash } from "node:crypto";
 
 /** The part of Babel's `NodePath` that this plugin reads. */
@@ -31,7 +33,7 @@ function shouldIgnore(path: NodePath): string | undefined {
   return undefined;
 }
 
-/** The function's name decides, so the sample stays the same while you edit the code. */
+/** Samples by a hash of the function's name, so that the sample stays the same while you edit the code. */
 function isInSample(path: NodePath): boolean {
   return createHash("sha256").update(findName(path)).digest().readUInt32BE() % parts === part - 1;
 }

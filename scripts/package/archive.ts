@@ -5,7 +5,11 @@ import { gzipSync } from "node:zlib";
 import { appendToTar, linkFolder, write } from "./files.ts";
 import type { Tree } from "./tree.ts";
 
-/** @param stage A new folder to work in. @param level The gzip level. */
+/**
+ * Writes the archive to `file`.
+ * @param stage A new folder to work in.
+ * @param level The gzip level.
+ */
 export function writeArchive(tree: Tree, stage: string, file: string, level: number): void {
   const tar = join(stage, "archive.tar");
   linkFolder(tree.folder, join(stage, tree.version));

@@ -8,7 +8,11 @@ import { binariesOf, CURRENT, describeNode, installTree, type Tree } from "./tre
 
 const TEMPLATES = join(import.meta.dirname, "debian");
 
-/** @param stage A new folder to work in. @param level The gzip level. */
+/**
+ * Writes the Debian package to `file`.
+ * @param stage A new folder to work in.
+ * @param level The gzip level.
+ */
 export function writeDeb(tree: Tree, stage: string, file: string, level: number): void {
   installTree(tree, stage);
   link(`${CURRENT}/deploy/backup/quorate-backup`, join(stage, "usr/bin/quorate-backup"));
@@ -20,7 +24,7 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
   const share = join(tree.folder, "share");
   for (const page of globSync("man/*/*", { cwd: share }))
     write(join(stage, "usr/share", `${page}.gz`), gzipSync(readFileSync(join(share, page)), { level: 9 }));
-  // Debian's zsh has another folder for the functions of packages.
+  // Debian's zsh looks for the completion functions of packages in a different folder.
   for (const script of globSync("{bash-completion,zsh,fish}/*/*", { cwd: share }))
     copy(
       join(share, script),

@@ -13,7 +13,7 @@ export function write(file: string, content: string | Buffer, mode = 0o644): voi
   writeFileSync(withFolder(file), content, { mode });
 }
 
-/** Follows links, and keeps only the executable bit of the mode. */
+/** Copies a file. Follows links, and keeps only the executable bit of the mode. */
 export function copy(from: string, to: string): void {
   write(to, readFileSync(from), statSync(from).mode & 0o100 ? 0o755 : 0o644);
 }

@@ -1,4 +1,7 @@
-/** Reads the image's settings from the Dockerfile, so that an image built with or without Docker has the same ones. */
+/**
+ * Reads the image's settings from the Dockerfile, so that they are the same whether the image is built with or without
+ * Docker.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "#lib/assert.ts";

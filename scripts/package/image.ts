@@ -18,7 +18,11 @@ const OCI = "application/vnd.oci.image";
 const digestOf = (content: string | Buffer): string => `sha256:${hash("sha256", content)}`;
 const pathOf = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", "/")}`;
 
-/** @param stage A new folder to work in. @param level The gzip level. */
+/**
+ * Writes the image to `file`.
+ * @param stage A new folder to work in.
+ * @param level The gzip level.
+ */
 export function writeImage(tree: Tree, stage: string, file: string, level: number): void {
   const layout = join(stage, "layout");
   const store = (type: string, content: string | Buffer): Descriptor => {
@@ -51,7 +55,7 @@ export function writeImage(tree: Tree, stage: string, file: string, level: numbe
   appendToTar(file, layout, ".");
 }
 
-/** Root owns every file, except for the working directory. */
+/** Builds the image's layer. Root owns every file in it, except for the working directory. */
 function layerOf(tree: Tree, stage: string): Buffer {
   const { User, WorkingDir } = imageConfig();
   const folder = join(stage, "files");

@@ -16,7 +16,7 @@ export interface OfficialNode {
 
 const TEST_BUILD_ADVICE = "use --test-build for packages that are only for tests";
 
-/** @param platform Such as `linux-x64`. */
+/** Returns the pinned official Node for a platform such as `linux-x64`. */
 export function getOfficialNode(platform: string): OfficialNode {
   const { version, official } = pinned;
   const sha256 = (official as Readonly<Record<string, string>>)[platform];

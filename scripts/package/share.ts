@@ -13,7 +13,7 @@ export async function shareFiles(version: string): Promise<ReadonlyMap<string, s
   // The reference also has files about the HTTP API, which describe no command.
   for (const [path, page] of await referencePages())
     if (page.startsWith("# quorate ")) pages.set(`quorate-${basename(path, ".md")}`, page);
-  // The variable is the convention of reproducible builds.
+  // SOURCE_DATE_EPOCH is the usual way to fix the date in a reproducible build.
   const seconds = Number(process.env["SOURCE_DATE_EPOCH"] || Date.now() / 1000);
   const date = new Date(seconds * 1000).toISOString().slice(0, 10);
   const [, ...commands] = pages.keys();

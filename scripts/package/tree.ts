@@ -15,7 +15,7 @@ export interface Tree {
 /** The place where `bin/quorate` looks for its Node. */
 export const RUNTIME = "node_modules/.bin/node";
 export const CURRENT = "/opt/quorate/current";
-/** Ends the version of packages whose Node is not an official build. */
+/** The suffix of the version in packages whose Node is not an official build. */
 export const TEST_SUFFIX = "-test";
 
 const LOADABLE = /\.(?:[cm]?js|json|node)$/;

@@ -44,7 +44,10 @@ const WRITES: Readonly<Record<string, string>> = {
   safeUint: "uint",
 };
 
-/** @throws Error for types that etcd's messages do not use: maps, groups, fixed-size and floating-point numbers. */
+/**
+ * Returns the TypeScript type, the default value and the Reader method of a scalar or enum field.
+ * @throws Error for types that etcd's messages do not use: maps, groups, fixed-size and floating-point numbers.
+ */
 function scalarOf(field: protobuf.Field): Pick<Field, "type" | "absent" | "method"> {
   const type = field.resolvedType;
   if (type instanceof protobuf.Enum) return { type: enumName(type), absent: "0", method: "int32" };
@@ -106,7 +109,7 @@ function enumText(type: protobuf.Enum): string {
   return `${comment(type.comment, "")}export const ${name} = {\n${values.join("")}} as const;\n/** A value of ${name}, or an unknown value from a later version. */\nexport type ${name} = number;\n`;
 }
 
-/** One `case` of a decoder. */
+/** Generates one `case` of a decoder. */
 function readText({ number, name, repeated, rivals, method, message, isOneof }: Field): string {
   const lines = [`      case ${number}:`];
   const forget = rivals.map((rival) => `        ${rival} = undefined;`);
@@ -127,7 +130,7 @@ function readText({ number, name, repeated, rivals, method, message, isOneof }: 
   return [...lines, "        break;", ""].join("\n");
 }
 
-/** One statement of an encoder. */
+/** Generates one statement of an encoder. */
 function writeText({ number, name, repeated, method, message, isSet }: Field): string {
   const of = (value: string, indent: string): string => {
     if (message === undefined) return `${indent}writer.${WRITES[method] ?? method}(${number}, ${value});\n`;
@@ -236,7 +239,10 @@ function importsText(
   return `import { Slab } from "../slab.ts";\nimport { ${wire.join(", ")} } from "../wire.ts";\n${lines.join("")}`;
 }
 
-/** The generated code of one .proto file. @param protoOf Files by the full names of what they declare. */
+/**
+ * Generates the code for one .proto file.
+ * @param protoFileByType Maps the full name of each type to the file that declares it.
+ */
 export function codecsText(file: ProtoFile, protoOf: ReadonlyMap<string, string>): string {
   const types = file.types.filter((member) => member instanceof protobuf.Type);
   const body = file.types

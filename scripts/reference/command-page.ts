@@ -13,7 +13,10 @@ export async function commandPage(command: Manual): Promise<string[]> {
   ];
 }
 
-/** A help text begins with `NAME: SUMMARY`. Its usage and its indented paragraphs become code blocks. */
+/**
+ * Converts a help text, which begins with `NAME: SUMMARY`, to Markdown. Its usage and its indented paragraphs become
+ * code blocks.
+ */
 export function helpBlocks(command: Manual, heading: string): string[] {
   const [first = "", ...paragraphs] = command.help.trim().split("\n\n");
   const [name, summary = ""] = first.split(/: (.*)/);

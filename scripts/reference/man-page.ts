@@ -1,7 +1,11 @@
 /** Converts a reference page from Markdown to a man page, in the macros of man(7). */
 import { lexer, type MarkedToken, type Token } from "marked";
 
-/** @param others The names of the pages for "See also". @param date Such as 2026-01-31. */
+/**
+ * Returns the source of the man page.
+ * @param others The names of the pages for "See also".
+ * @param date Such as 2026-01-31.
+ */
 export function manPage(markdown: string, others: readonly string[], version: string, date: string): string {
   const [title, summary, usage, ...rest] = (lexer(markdown) as MarkedToken[]).filter(
     ({ type }) => type !== "space" && type !== "html",
@@ -78,7 +82,7 @@ function filled(text: string): string {
   return asText(text.replaceAll(/(?=.{78})(.{1,77}) /g, "$1\n"));
 }
 
-/** A line that begins with a dot would be a macro. */
+/** Escapes a dot at the start of a line, which would otherwise be read as a macro. */
 function asText(lines: string): string {
   return lines.replaceAll(/^\./gm, "\\&.");
 }

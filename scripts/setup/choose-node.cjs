@@ -13,7 +13,10 @@ function isSupported(version) {
 
 const isFetched = (node) => node.startsWith(DOWNLOADS + path.sep);
 
-/** Returns the path of the Node, or undefined if it must be fetched, as it must again when the pinned version changes. */
+/**
+ * Returns the path of the Node to use, or undefined if one must be fetched. That is also the case after the pinned
+ * version has changed.
+ */
 function findNode() {
   if (isSupported(process.versions.node) && !isFetched(process.execPath)) return process.execPath;
   const folder = findFetchedNode();

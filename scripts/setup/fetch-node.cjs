@@ -44,8 +44,8 @@ async function createPrefix(stage) {
 }
 
 /**
- * Resolves to the folder with `bin/node` and `LICENSE` of a third party's copy, and downloads it if necessary. Unlike
- * conda-forge's Node, this one is a single file, so a test build of the packages can include it.
+ * Resolves to the folder with `bin/node` and `LICENSE` of a third party's copy of Node, and downloads it if necessary.
+ * Unlike conda-forge's Node, this copy is a single file, so a test build of the packages can include it.
  */
 async function fetchNpmCopy(stage) {
   if (fs.existsSync(NPM_FOLDER)) return NPM_FOLDER;

@@ -29,7 +29,10 @@ async function withLock(work) {
   }
 }
 
-/** Returns undefined if this process now holds the lock, and otherwise the ID of a process that wants it too. */
+/**
+ * Returns undefined if this process now holds the lock, and otherwise the ID of another process that holds it or is
+ * waiting for it.
+ */
 function claim(own) {
   remove(own);
   fs.mkdirSync(own, { recursive: true });

@@ -7,7 +7,10 @@ const { install, isInstalled } = require("./install.cjs");
 const { withLock } = require("./lock.cjs");
 const { ROOT, exitWithError, run, step } = require("./run.cjs");
 
-/** Resolves to the path of the Node to run under. A clone that lacks nothing is not locked, so it may be read-only. */
+/**
+ * Resolves to the path of the Node to run under. If nothing is missing, the lock is not taken, so a complete clone may
+ * be read-only.
+ */
 async function setUp({ needsBuild }) {
   const lacksBuild = () => needsBuild && !existsSync(path.join(ROOT, "dist/index.d.ts"));
   const found = findNode();

@@ -1,4 +1,6 @@
-/** No test can see that two flags mean the same, but it can require a reason for each reused name. */
+/**
+ * A test cannot tell whether two flags mean the same, but it can require a stated reason for each name that is reused.
+ */
 import { expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
 import { flagsOf, variablesOf } from "#lib/flags/flags.ts";

@@ -17,7 +17,7 @@ import { runHere } from "./support/run-here.ts";
 
 const manuals = await allManuals();
 
-/** Returns both streams of a command that runs in this process. */
+/** Runs a command in this process, and returns its stdout and stderr. */
 async function printed(line: string): Promise<string> {
   const { stdout, stderr } = await runHere(line.split(" "));
   return stdout + stderr;

@@ -1,4 +1,4 @@
-/** A join URL's secret is in no message, whichever command gets it and wherever it stands. */
+/** No message may contain a join URL's secret, whichever command gets the URL and at whichever position. */
 
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";

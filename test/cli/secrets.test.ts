@@ -1,4 +1,7 @@
-/** A token is a capability: it is in no line of the log, on any level, whatever becomes of a request. */
+/**
+ * Anyone who knows a token can use it, so it must not appear in the log at any level, whether a request succeeds or
+ * fails.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -41,7 +44,7 @@ test("a token never appears in the log", async () => {
   await serving.close();
   rmSync(folder, { recursive: true });
 
-  // The log did follow what happened, under the token's hash.
+  // The events were logged all the same, under the token's hash.
   expect(lines.filter((line) => line.includes(tokenHash(token))).length).toBeGreaterThan(0);
   expect(lines.filter((line) => line.includes(token))).toEqual([]);
 });

@@ -47,7 +47,7 @@ async function serve(flags: Readonly<Record<string, string>> = {}): Promise<stri
   return service.httpAddresses[0] ?? "";
 }
 
-test("members and an observer get the same cluster, and a further member is rejected", async () => {
+test("members and an observer get the same cluster, and an extra member is rejected", async () => {
   const client = new DiscoveryClient(await serve());
   const { url } = await client.create({ size: 2, label: "team-a" });
   const observed = client.waitUntilComplete(url);

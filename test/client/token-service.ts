@@ -1,4 +1,7 @@
-/** A token of the real discovery rules behind HTTP: as little of a service as the tests of bootstrap need. */
+/**
+ * Serves one token over HTTP with the real discovery rules. It implements only as much of the service as the bootstrap
+ * tests need.
+ */
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { onTestFinished } from "vitest";

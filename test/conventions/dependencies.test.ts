@@ -21,7 +21,7 @@ const locked = Object.entries(packages).filter(([path]) => path !== "");
 const IMPORT = /^(?:import|export) (?!type\b)(?:[^";]*\bfrom )?"([^"]+)"|(?<!typeof )\bimport\("([^"]+)"/gm;
 const REQUIRE = /(?:\brequire|createRequire\([\w.]+\))(?:\.resolve)?\("([^"]+)"/g;
 
-/** Returns the sorted names of the packages that `src` loads in this way. */
+/** Returns the sorted names of the packages that `src` loads with code that matches one of the patterns. */
 function librariesLoadedBy(...patterns: readonly RegExp[]): string[] {
   const specifiers = tracked
     .filter((file) => /^src\/.*\.ts$/.test(file))

@@ -15,7 +15,7 @@ function anchorsOf(markdown: string): string[] {
   );
 }
 
-/** Targets of `[text](target)`, outside code. */
+/** Returns the targets of all `[text](target)` links outside code. */
 function linksOf(markdown: string): string[] {
   const prose = markdown.replaceAll(/^```[\s\S]*?^```/gm, "").replaceAll(/`[^`\n]*`/g, "");
   return [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
@@ -66,8 +66,8 @@ test("a function that a document names with its file is in that file", () => {
   expect(absent).toEqual([]);
 });
 
-// Where this fails: make the block a `console` one, or say after ```sh why no test can type it.
-test("every command of the documents is typed by a test, or its block says why not", () => {
+// If this fails, make the block a `console` block, or say after ```sh why no test can run it.
+test("every command in the documents is run by a test, or its block says why not", () => {
   const blocks = documents
     .filter((file) => file.startsWith("docs/"))
     .flatMap((file) =>

@@ -1,4 +1,7 @@
-/** `npm run attacks` floods every route. Floods of DNS types and of a node's v3 methods are generated, and the others are checked here. */
+/**
+ * `npm run attacks` must flood every route. The floods of DNS types and of a node's v3 methods are generated. These
+ * tests check that none of the others is missing.
+ */
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { expect, test, vi } from "vitest";
@@ -16,7 +19,10 @@ const routesOf = (target: Flood["target"], isPeer = false): string[] =>
     .filter((flood) => flood.target === target && (flood.port === "peerPort") === isPeer)
     .map(({ route }) => route);
 
-/** @param table Pairs of method and path, as hono's routers take them. */
+/**
+ * Returns the routes of `table` that no flood covers.
+ * @param table Pairs of method and path, as hono's routers take them.
+ */
 function unflooded(
   table: readonly (readonly [string, string, ...unknown[]])[],
   routes: readonly string[],
@@ -30,7 +36,7 @@ function unflooded(
     });
 }
 
-/** The first group of each match in a folder's code. */
+/** Returns the first group of each match in a folder's code. */
 function namesIn(folder: string, pattern: RegExp): string[] {
   const files = tracked.filter((file) => file.startsWith(folder) && file.endsWith(".ts"));
   const names = files.flatMap((file) => [...read(file).matchAll(pattern)].map(([, name = ""]) => name));

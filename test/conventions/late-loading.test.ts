@@ -30,7 +30,10 @@ const AT_START = [
   "src/wire/web/documents.ts",
 ];
 
-/** `startThread` itself, and `up` and `join`, which start whole processes and report a start that fails. */
+/**
+ * These files are allowed too: `startThread` itself, and `up` and `join`, which start whole processes and report it if
+ * a start fails.
+ */
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
   "src/tools/up/supervisor.ts",

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { generate } from "#scripts/generate-proto.ts";
 import { read, tracked } from "./support/files.ts";
 
-// Where this fails, run: npm run generate:proto
-test("generated code is what its .proto files say", () => {
+// If this fails, run: npm run generate:proto
+test("the generated code matches the .proto files", () => {
   const generated = generate();
   expect(tracked.filter((file) => file.startsWith("src/wire/proto/gen/")).toSorted()).toEqual(
     [...generated.keys()].map((file) => `src/wire/proto/gen/${file}`).toSorted(),

@@ -6,11 +6,11 @@ const THIS = "test/conventions/text.test.ts";
 const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
 const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
 
-test("nothing is left to do: finish it, or file an issue", () => {
+test("no file has a to-do marker: finish the work, or file an issue", () => {
   expect(linesMatching(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
 });
 
-test("names are exported: no default exports, but for tools that want one", () => {
+test("there are no default exports, except where a tool requires one", () => {
   const exempt = ["vitest.config.ts", "scripts/mutate/vitest.config.ts"];
   expect(
     linesMatching(
@@ -24,7 +24,7 @@ test("classes use #private members, not TypeScript's private (except for constru
   expect(linesMatching(code, /^\s*private (?!constructor\()/)).toEqual([]);
 });
 
-test("no test is left out by hand: a skip is conditional and says why, .only is for one's own desk", () => {
+test("no test is disabled by hand: a skip must be conditional and say why, and .only must not be committed", () => {
   expect(linesMatching(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });
 
@@ -35,7 +35,7 @@ test("concurrent tests use context.expect and context.onTestFinished, because th
   expect(linesMatching(concurrent, guessing)).toEqual([]);
 });
 
-test("the lock file names no registry: npm asks the one that the machine is set up for", () => {
+test("the lock file names no registry, so that npm uses the one that is configured on the machine", () => {
   expect(linesMatching(["package-lock.json"], /"resolved":/)).toEqual([]);
 });
 
@@ -46,7 +46,7 @@ test("no file names the host of a package registry or mirror", () => {
 });
 
 test("text files end with one newline and have no blanks at the end of a line", () => {
-  // Answers of real servers, kept byte for byte.
+  // Skip the recorded responses of real servers, which are kept byte for byte.
   const text = files.filter(
     (file) => /\.(ts|cjs|md|json|sh|sql|yml|yaml|txt)$/.test(file) || file === "bin/quorate",
   );
@@ -54,7 +54,7 @@ test("text files end with one newline and have no blanks at the end of a line", 
   expect(linesMatching(text, /[ \t]+$/)).toEqual([]);
 });
 
-test("a file is one idea: beyond 400 lines it deserves a split, beyond 500 it needs one", () => {
+test("no file is too long: consider a split beyond 400 lines, and split beyond 500", () => {
   const long = code.filter(
     (file) =>
       file.startsWith("src/") &&

@@ -61,7 +61,7 @@ test("every `quorate docs PAGE SECTION` in a message or deployment file prints t
   for (const [, page = "", section] of pointers) await expect(pageText(page, section)).resolves.toMatch(/^#/);
 });
 
-// Comments in src are for readers of the repository.
+// Comments in src may name paths, because their readers have the repository.
 test("messages and deployment files name `quorate docs PAGE`, not a path that means nothing on a server", () => {
   expect(linesMatching(shipped, /^(?!\s*(?:\/?\*|\/\/)).*(?<![\w/])docs\/[\w/.-]+\.md/)).toEqual([]);
 });

@@ -43,7 +43,7 @@ test.each(["a download", "a file"])("packaging unpacks nothing from %s with anot
   expect(existsSync(target)).toBe(false);
 });
 
-test("packaging fails and names the ways out if the official Node cannot be downloaded", async () => {
+test("packaging fails and names the alternatives if the official Node cannot be downloaded", async () => {
   const { node, target } = await publish(503);
   await expect(unpackOfficialNode(node, "", target)).rejects.toThrow(/503.*--node-archive.*--test-build/);
 });

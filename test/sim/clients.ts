@@ -44,7 +44,7 @@ export class Clients {
     if (random.chance(scenario.oddities)) this.#with((member) => this.#rareCall(member));
   }
 
-  /** @returns The number of the last proposal, or undefined if it was not taken. */
+  /** Sends proposals to a member. Returns the number of the last one, or undefined if the member did not accept it. */
   propose(member: Member): number | undefined {
     const { random, observer } = this.#world;
     const count = random.below(4) === 0 ? random.between(2, 5) : 1;
@@ -62,7 +62,7 @@ export class Clients {
     return result === "accepted" ? this.#numbers : undefined;
   }
 
-  /** @returns The number of the read. */
+  /** Starts a linearizable read, and returns its number. */
   read(member: Member): number {
     const number = ++this.#numbers;
     this.#world.observer.readAsked(number);

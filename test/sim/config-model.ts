@@ -31,7 +31,7 @@ export function confStateOf(membership: Membership): ConfState {
   };
 }
 
-/** @returns Undefined for an invalid change, which all members skip. */
+/** Returns the membership after a change, or undefined if the change is invalid. All members skip an invalid change. */
 export function changed(before: Membership, change: ConfChange): Membership | undefined {
   const { changes, transition } = asV2(change);
   const isJoint = before.outgoing.size > 0;
@@ -75,7 +75,9 @@ function same(a: ReadonlySet<bigint>, b: ReadonlySet<bigint>): boolean {
   return a.size === b.size && [...a].every((id) => b.has(id));
 }
 
-/** True if more than half of each half agrees; counted one by one. */
+/**
+ * Whether a majority of the incoming voters agrees, and a majority of the outgoing voters too. It simply counts them.
+ */
 export function isMajority(membership: Membership, agrees: (id: bigint) => boolean): boolean {
   return [membership.incoming, membership.outgoing].every((half) => {
     let agreeing = 0;

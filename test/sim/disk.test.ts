@@ -6,7 +6,7 @@ import { Random } from "./random.ts";
 const entry = (index: number, term = 1): Entry => ({ type: EntryType.normal, term, index, data: NO_BYTES });
 const state = (commit: number): HardState => ({ term: 1, vote: 1n, commit });
 
-/** A disk with entries 1 and 2 synced, and 3 to 8 with their hard state in its cache only. */
+/** Returns a disk on which entries 1 and 2 are synced. Entries 3 to 8 and their hard state are only in its cache. */
 function halfSynced(kept: HardState[] = []): Disk {
   const disk = new Disk((each) => kept.push(each));
   disk.write({ hardState: state(1), entries: [entry(1), entry(2)], snapshot: undefined });

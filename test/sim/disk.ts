@@ -74,7 +74,7 @@ export class Disk {
     return { lost, reordered };
   }
 
-  /** Puts the state machine as of `index` on the disk, and forgets the entries up to `upTo`. */
+  /** Stores a snapshot of the state machine at `index`, and discards the entries up to `upTo`. */
   compact(index: number, config: ConfState, data: Uint8Array, upTo: number): void {
     this.sync();
     for (const storage of [this.view, this.durable]) {

@@ -379,7 +379,7 @@ export class Member implements FaultTarget<CrashPoint> {
     );
   }
 
-  /** Crashes if a crash is planned at this point. @returns Whether it did. */
+  /** Crashes the member if a crash is planned at this point, and returns whether it did. */
   #meets(point: CrashPoint): boolean {
     if (this.plannedCrash?.at !== point) return false;
     const { losesPower, downFor } = must(this.plannedCrash, () => "no plannedCrash");

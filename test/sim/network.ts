@@ -3,7 +3,7 @@
 /** The maximum latency, in units of time. */
 export const TRAVEL_MAX = 255;
 
-/** Further messages are dropped, which bounds a storm of duplicates. */
+/** Messages beyond this number are dropped, which bounds a storm of duplicates. */
 const UNDERWAY_MAX = 2000;
 
 export class Network<T> {
@@ -17,7 +17,7 @@ export class Network<T> {
     this.#cuts = Array.from({ length: (members + 1) ** 2 }, () => false);
   }
 
-  /** @returns False if there is no room. */
+  /** Queues a message for the time `due`. Returns false if too many are in flight. */
   send(m: T, due: number): boolean {
     if (this.#underway >= UNDERWAY_MAX) return false;
     this.#slots[due % (TRAVEL_MAX + 1)]?.push(m);

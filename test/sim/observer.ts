@@ -113,7 +113,7 @@ export class Observer {
     for (const checker of this.#checkers) checker.restored?.(member, snapshot);
   }
 
-  /** A client of this member proposes. */
+  /** Records that a client of this member has made a proposal. */
   proposed(member: Member, proposal: number): void {
     this.#proposers.set(proposal, member.id);
   }

@@ -1,7 +1,10 @@
 /** Encodes the numbers of proposals and reads as bytes. */
 import { type Entry, EntryType } from "#raft/message.ts";
 
-/** @param padding Bytes beyond the number: entries have different sizes. */
+/**
+ * Encodes a number.
+ * @param padding Extra bytes after the number, so that entries have different sizes.
+ */
 export function payload(number: number, padding = 0): Uint8Array {
   const data = new Uint8Array(4 + padding);
   new DataView(data.buffer).setUint32(0, number);

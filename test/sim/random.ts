@@ -8,7 +8,7 @@ export class Random {
     this.#state = Math.imul(seed, 0x9e3779b1) ^ Math.floor(seed / 0x1_0000_0000);
   }
 
-  /** A whole number from 0 to below `limit` (mulberry32, by Tommy Ettinger). */
+  /** Returns an integer that is at least 0 and less than `limit` (mulberry32, by Tommy Ettinger). */
   below(limit: number): number {
     this.#state = (this.#state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);

@@ -3,7 +3,7 @@ import { EventCounts } from "./coverage.ts";
 import type { Outcome } from "./run.ts";
 import { FAULT_KINDS } from "./scenario.ts";
 
-/** `S`: the names of the states that are counted. */
+/** The totals of many runs. `S` is the type of the names of the counted states. */
 export class Report<S extends string> {
   passed = 0;
   failed = 0;

@@ -12,18 +12,18 @@ export interface Failure {
   readonly stack: string;
 }
 
-/** `S`: the names of the states that were reached. */
+/** The result of one run. `S` is the type of the names of the counted states. */
 export interface Outcome<S extends string = State> {
   readonly seed: number;
   readonly steps: number;
-  /** Equal for equal runs. */
+  /** A hash of all events, which is equal for identical runs. */
   readonly hash: string;
   readonly failure: Failure | undefined;
   readonly faults: Readonly<Record<string, number>>;
   readonly states: Readonly<Record<S, number>>;
-  /** Records lost from disks, and those that outlived one that was lost before them. */
+  /** How many records the disks lost, and how many survived although an earlier record was lost. */
   readonly torn?: { readonly lost: number; readonly reordered: number };
-  /** Ticks from the end of the faults until all agreed; 0 for a run that failed. */
+  /** The ticks from the end of the faults until all members agreed, or 0 for a run that failed. */
   readonly restTicks: number;
   /** Whether the group legitimately cannot converge (see `World.isStranded`). */
   readonly isStranded?: boolean;
@@ -31,7 +31,10 @@ export interface Outcome<S extends string = State> {
   readonly lines: readonly string[];
 }
 
-/** @param keptLines How many of the last events to keep as text. */
+/**
+ * Simulates the Raft core for one seed.
+ * @param keptLines How many of the last events to keep as text.
+ */
 export function runSeed(seed: number, keptLines = 0): Outcome {
   const world = new World(seed, keptLines);
   let failure: Failure | undefined;

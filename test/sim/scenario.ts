@@ -42,9 +42,9 @@ export interface Scenario {
   /** Limits uncommitted proposals. Without it, a partitioned leader builds a long uncommitted tail. */
   readonly tightProposals: boolean;
   readonly faults: Readonly<Record<FaultKind, number>>;
-  /** Units of time, at most, by which a clock's tick is longer or shorter than it should be. */
+  /** The most by which a clock's tick is longer or shorter than it should be, in units of time. */
   readonly drift: number;
-  /** Units of time that a message takes at most, where it is not delayed. */
+  /** The longest latency of a message that is not delayed by a fault, in units of time. */
   readonly travel: number;
   /** Chances of client operations per tick, in permille. */
   readonly proposals: number;

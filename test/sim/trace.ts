@@ -14,7 +14,10 @@ export class Trace {
     this.#kept = kept;
   }
 
-  /** @param text Called only where lines are kept. */
+  /**
+   * Adds an event to the hash.
+   * @param text Describes the event. It is only called if lines are kept.
+   */
   event(now: number, kind: number, first: number, second: number, text: () => string): void {
     this.steps++;
     this.#mix(now);

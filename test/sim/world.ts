@@ -63,7 +63,10 @@ export class World implements Environment {
     this.faults = new Faults(this, group, this.#network, CRASH_POINTS);
   }
 
-  /** @throws Violation, or InvariantError from the core itself. */
+  /**
+   * Runs the phase with faults.
+   * @throws Violation, or InvariantError from the core itself.
+   */
   runWithFaults(): void {
     const end = this.scenario.ticks * TICK;
     while (this.now < end) {
@@ -76,9 +79,10 @@ export class World implements Environment {
   }
 
   /**
-   * Without faults: the group elects a leader, takes a proposal and answers a read, and all agree.
-   * @returns Ticks that it took.
-   * @throws Violation if they were too many.
+   * Runs without faults until the group has elected a leader, accepted a proposal and served a read, and all members
+   * agree.
+   * @returns The number of ticks that this took.
+   * @throws Violation if it takes too long.
    */
   settle(): number {
     this.#isFaulty = false;
@@ -241,7 +245,10 @@ export class World implements Environment {
     );
   }
 
-  /** @returns The members of the configuration, if they all have the same, with the entry at `wanted`. */
+  /**
+   * Returns the members of the configuration if they all have the same state and have applied the entry at index
+   * `wanted`. Otherwise returns undefined.
+   */
   #groupAtRest(wanted: number): readonly Member[] | undefined {
     const leader = this.#leader();
     if (leader === undefined || leader.machine.membership.outgoing.size > 0) return undefined;

@@ -7,7 +7,7 @@ import { messageOf } from "#lib/errors.ts";
 
 /** Where the work keeps its data, for example `folderStorage`. */
 export interface Storage<Copy> {
-  /** Records what a crash would leave at this moment. @returns a function that makes a new copy of it. */
+  /** Records what a crash would leave at this moment, and returns a function that makes a new copy of that state. */
   freeze(): () => Copy;
   /**
    * Calls `onChange` after each change, for work that cannot report its own steps.
@@ -64,7 +64,7 @@ export async function crashAtEveryStep<Copy, State>(work: SteppedWork<Copy, Stat
   }
   crash("the end");
 
-  // The copies are read last, because a step may be in the middle of a function that cannot wait.
+  // Read the copies only now, because a step may happen inside a function that cannot wait.
   for (const [number, { name, copy, allowed }] of crashes.entries()) {
     for (const [way, read] of Object.entries(work.crashed)) {
       const crashed = copy();

@@ -1,6 +1,6 @@
 /** The ways in which people, shells and editors damage a join URL. */
 
-/** @returns pairs of what an error must say and the damaged text. */
+/** Returns damaged variants of a join URL, as pairs of the expected error text and the damaged URL. */
 export function damageJoinUrl(joinUrl: string): readonly (readonly [string, string])[] {
   const { username: secret, host } = new URL(joinUrl);
   const replaceDigit = (text: string): string =>

@@ -19,7 +19,7 @@ interface FileImage {
 /** The files and folders by their relative path. */
 type FolderImage = ReadonlyMap<string, FileImage | "folder">;
 
-/** A copy is the path of a new folder. */
+/** Returns the storage for a folder. Each copy is the path of a new folder. */
 export function folderStorage(folder: string): Storage<string> {
   let isReading = false;
   let last: FolderImage = new Map();
@@ -65,7 +65,10 @@ const SYNC_WRITES = [
   "writevSync",
 ];
 
-/** Calls `after` when an operation may have changed a file, and before its caller goes on. @returns a function that ends this. */
+/**
+ * Calls `after` whenever an operation may have changed a file, before the operation's caller continues. Returns a
+ * function that stops watching.
+ */
 function watchOperations(after: () => void): () => void {
   // A hook also sees the functions that a module has passed to `promisify` long before the test.
   const requests = new Set<number>();
@@ -118,7 +121,10 @@ function describeChanges(before: FolderImage, now: FolderImage): string[] {
   ];
 }
 
-/** Another thread may be writing. If two readings agree, the folder was really in that state at one moment. */
+/**
+ * Reads the folder until two readings agree, because another thread may be writing. The folder was then really in that
+ * state at one moment.
+ */
 function readSettled(folder: string): FolderImage {
   for (let before: FolderImage | undefined; ; ) {
     try {

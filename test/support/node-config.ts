@@ -4,7 +4,7 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
-/** @param flags `--name=value`. */
+/** Parses flags of the form `--name=value`. */
 export function nodeConfig(...flags: readonly string[]): NodeConfig {
   const command = readNodeConfig(flags, {}, silentLogger, () => undefined);
   if (command.type !== "run") throw new Error(`not a configuration: ${flags.join(" ")}`);

@@ -1,4 +1,7 @@
-/** A keyspace on one member. It has no failover, whose probes would fail in a test that moves the clock or blocks its process. */
+/**
+ * A keyspace on a single member, without failover. The failover's probes would fail in a test that moves the clock or
+ * blocks its process.
+ */
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";

@@ -8,7 +8,7 @@ import { createServer, type Server } from "node:net";
 /** Below the ephemeral ports, so that no outgoing connection takes one between its choice and its use. */
 const FIRST_PORT = 24_000;
 const BLOCKS = 60;
-/** More than one test uses at a time, so that a restarted member finds its port still free. */
+/** A block has more ports than one test uses at a time, so that a restarted member finds its port still free. */
 const BLOCK_PORTS = 100;
 
 let claimed: Promise<number> | undefined;
@@ -31,7 +31,9 @@ export async function freePort(): Promise<number> {
   throw new Error(`all ports of ${first}..${first + BLOCK_PORTS - 1} are taken`);
 }
 
-/** Returns the first of `count` consecutive free ports. The port after a `freePort()` may belong to another process. */
+/**
+ * Returns the first of `count` consecutive free ports. The port after a `getFreePort()` may belong to another process.
+ */
 export async function freePorts(count: number): Promise<number> {
   let first = await freePort();
   let last = first;
@@ -43,7 +45,7 @@ export async function freePorts(count: number): Promise<number> {
   return first;
 }
 
-/** @returns The first port of a block, which this process listens on until it ends. */
+/** Claims a free block by listening on its first port until this process ends, and returns that port. */
 async function claimBlock(): Promise<number> {
   const start = Math.floor(Math.random() * BLOCKS);
   for (let tried = 0; tried < BLOCKS; tried++) {
@@ -56,7 +58,7 @@ async function claimBlock(): Promise<number> {
   throw new Error(`all ${BLOCKS} blocks of ports from ${FIRST_PORT} on are taken`);
 }
 
-/** @returns undefined if the port is in use. */
+/** Listens on the port, or returns undefined if it is in use. */
 async function listen(port: number): Promise<Server | undefined> {
   const server = createServer();
   return new Promise((resolve) => {

@@ -1,4 +1,7 @@
-/** An HTTP proxy with a password, which sends every host name to 127.0.0.1. A name that nobody else resolves proves its use. */
+/**
+ * An HTTP proxy with a password, which sends every host name to 127.0.0.1. If a request reaches a name that nothing
+ * else resolves, it must have gone through the proxy.
+ */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request } from "node:http";
 import { createServer as createTlsServer, type ServerOptions } from "node:https";
@@ -13,7 +16,10 @@ export interface RecordingProxy {
   readonly requests: string[];
 }
 
-/** @param tls Makes the proxy itself use TLS. */
+/**
+ * Starts the proxy.
+ * @param tls Makes the proxy itself use TLS.
+ */
 export async function startRecordingProxy(tls?: ServerOptions): Promise<RecordingProxy> {
   const requests: string[] = [];
   const admit = ({ method, headers }: IncomingMessage): boolean => {

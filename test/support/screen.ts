@@ -2,7 +2,9 @@
 
 const ERASE = "\u001b[J";
 
-/** Each update moves the cursor up by some lines and erases from there. */
+/**
+ * Returns the lines on the screen. Each update in the output moves the cursor up by some lines and erases from there.
+ */
 export function screenOf(written: string): readonly string[] {
   const lines: string[] = [];
   for (const piece of written.replaceAll("\r\n", "\n").split("\r").slice(1)) {

@@ -4,7 +4,10 @@ import { wallClock } from "#lib/wall-clock.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 
-/** To `wallClock`, the return to real time is a jump that it distrusts for a minute. This skips the wait. */
+/**
+ * `wallClock` sees the return to real time as a jump, and distrusts the time for a minute. This function skips that
+ * minute.
+ */
 export function settleWallClock(): void {
   const { earliest, latest } = wallClock.read();
   if (earliest === latest) return;

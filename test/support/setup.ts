@@ -7,7 +7,7 @@ import { SEED } from "./seed.ts";
 import { settleWallClock } from "./settle-wall-clock.ts";
 import { deleteTemporaryFolders } from "./temporary-folder.ts";
 
-// The proxy slows every assertion down to catch misspelled matchers, which the type check catches anyway.
+// chai's proxy slows every assertion down to catch misspelled matchers, which the type check catches anyway.
 chai.config.useProxy = false;
 configureGlobal({ seed: SEED });
 

@@ -55,7 +55,7 @@ export async function openTestRegistry(
 
 /** The registry's time limits are this many times longer, so that a busy machine does not look like an outage. */
 const PATIENCE = 30;
-/** A test that stops the clock must not stop the store. */
+/** Keep the real timers, so that a test that stops the clock does not stop the store. */
 const { setTimeout, clearTimeout, performance } = globalThis;
 
 const PATIENT_TIMERS: Timers = {

@@ -14,7 +14,7 @@ export interface ConnectOptions extends ClientOptions {
   readonly protocols?: readonly string[];
 }
 
-/** @param url `ws://127.0.0.1:2379/v3/watch` */
+/** Connects to a URL such as `ws://127.0.0.1:2379/v3/watch`. */
 export async function connectWebSocket(url: string, options: ConnectOptions = {}): Promise<WebSocketClient> {
   const { protocols = [], ...rest } = options;
   const socket = new WebSocket(url, [...protocols], rest);

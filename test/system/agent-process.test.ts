@@ -27,7 +27,7 @@ async function wrap(
   return { ...etcd, etcd: "sh", command: ["-c", script, "sh", QUORATE, "join", "--", ...program] };
 }
 
-/** @returns a PATH on which the script comes first. */
+/** Writes a script with the name of a program, and returns a PATH on which the script comes first. */
 function shadowProgram(lab: Lab, name: string, script: string): string {
   const folder = join(lab.dir, "bin");
   mkdirSync(folder);

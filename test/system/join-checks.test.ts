@@ -12,7 +12,10 @@ import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
-/** Go never uses a proxy for loopback, and the rule treats it apart, so the machines need other addresses. */
+/**
+ * The machines need addresses other than loopback, because Go never uses a proxy for loopback, and our check treats it
+ * specially too.
+ */
 const ADDRESSES = [1, 2, 3].map((n) => `10.9.0.${n}`);
 const PROMOTED = /promoted the learner/;
 
@@ -109,7 +112,7 @@ test("a weaker machine joins only with the flag, and status names it", async (co
   expect(await operate("status", "--json")).toContain('"less-protection"');
 });
 
-test.for(["newcomer", "founder"])("a %s that could not work takes no place", async (role, context) => {
+test.for(["newcomer", "founder"])("a %s that could not work takes no slot", async (role, context) => {
   const isFounder = role === "founder";
   const { lab, place, service, token, start, operate, startFirst } = await openSite(
     context,
@@ -198,7 +201,7 @@ test.for(ADOPTED)(
   },
 );
 
-test("founders name one that they cannot reach, which keeps its place under a new name and address", async (context) => {
+test("founders name a founder that they cannot reach, and it keeps its slot under a new name and address", async (context) => {
   const { start, operate } = await openSite(context, 3);
   const hidden = start(1, { etcd: listPeerFlags(1, "https", "10.8.0.1") });
   await hidden.says(/1 of 3 founders/);

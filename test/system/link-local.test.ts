@@ -18,7 +18,8 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
   const right: Place = {
     wrap: (command, args) => left.wrap("nsenter", [`--target=${holder.pid}`, "--net", command, ...args]),
   };
-  // Without a zone, Node guesses the first link. This one leads nowhere, so code that drops a zone fails.
+  // Without a zone, Node guesses the first link. Make that a link that leads nowhere, so that code which drops the zone
+  // fails.
   const decoy =
     "ip link add x0 type veth peer name x1; ip link set x0 up; ip link set x1 up; ip address add fe80::99/64 dev x0 nodad";
   for (const place of [left, right]) await lab.ok("sh", ["-ec", decoy], { place });

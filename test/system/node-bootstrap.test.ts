@@ -23,12 +23,12 @@ const sharedService = shared((lab) => Quorate.start(lab));
 
 const NAMES = ["m1", "m2", "m3"];
 
-/** Without `--no-sync`, etcdctl would ask a random member. */
+/** Reads a key through this member. Without `--no-sync`, etcdctl would ask a random member. */
 function quorumRead(lab: Lab, etcd: EtcdBinaries, { clientUrl }: Member, key: string): Promise<string> {
   return etcdctl(lab, etcd, [clientUrl], "2", "--no-sync", "get", "--quorum", key);
 }
 
-/** Puts through the first member and gets from all. @returns the names that all of them list, sorted. */
+/** Puts a value through the first member and gets it from all. Returns the sorted names that all of them list. */
 async function namesIn(lab: Lab, etcd: EtcdBinaries, members: readonly Member[]): Promise<string[]> {
   const first = members[0]?.clientUrl ?? "";
   await etcdctl(lab, etcd, [first], "2", "set", "/greeting", `from ${first}`);
@@ -49,7 +49,7 @@ function listed(text: string): string[] {
   return [...text.matchAll(/name=(\S+)/g)].flatMap(([, name]) => name ?? []).toSorted();
 }
 
-/** Starts five nodes with a token of size 3. @returns the members' names. */
+/** Starts five nodes with a token of size 3, and returns the names of those that became members. */
 async function tokenStory(
   lab: Lab,
   etcd: EtcdBinaries,

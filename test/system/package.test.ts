@@ -127,7 +127,10 @@ const REGISTER = `import("quorate").then(async ({ DiscoveryClient, startCluster 
   await cluster.stop();
 }).catch((error) => console.log(error.message));`;
 
-/** @param installed The folder of the installed package. */
+/**
+ * Uses quorate from another project.
+ * @param installed The folder of the installed package.
+ */
 async function useFromProject(lab: Lab, installed: string): Promise<void> {
   const nodeOf = (version: string): string => join(lab.dir, version, "node");
   const node = nodeOf(RUNTIMES[0]);

@@ -99,7 +99,7 @@ test("the DNS and v3 discovery commands on a cluster's page each start a member"
   const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
   await run(await copy(local, ">DNS SRV<", ">etcd<")).says(READY);
 
-  // Its first address is one that only a real network card has.
+  // The command's first address is one that only a real network card has.
   const byToken = (await copy(await service.newToken("size=1"), ">etcd 3.6 and newer<")).replace(
     /^IP=.*$/m,
     "IP=10.0.1.11",

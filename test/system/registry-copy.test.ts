@@ -191,7 +191,10 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   expect(await show()).toEqual(reported);
 });
 
-/** @param halfway Runs when the target has received some of the tokens. */
+/**
+ * Returns a source with `count` deleted tokens.
+ * @param halfway Runs when the target has received some of the tokens.
+ */
 function tombstones(count: number, halfway?: () => Promise<unknown>): CopySource {
   async function* tokens(): AsyncGenerator<CopiedToken> {
     for (let n = 0; n < count; n++) {

@@ -12,7 +12,10 @@ const VALUE = "v".repeat(120_000);
 const DEFRAGMENTED = /defragmented this member/;
 const DISARMED = /disarmed the NOSPACE alarm/;
 
-/** Writes until the cluster rejects a write. @param getKey The same key leaves only history behind. */
+/**
+ * Writes until the cluster rejects a write.
+ * @param getKey Chooses each key. If it always returns the same key, the database fills with history only.
+ */
 async function fill(
   cluster: DefaultCluster,
   machine: DefaultMachine,

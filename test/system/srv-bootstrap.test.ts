@@ -63,7 +63,7 @@ async function openSite(lab: Lab): Promise<Site> {
   };
 }
 
-/** `/new` with the three nodes declared. @returns the discovery URL. */
+/** Creates a token that declares the three nodes, and returns its discovery URL. */
 async function declare({ service }: Site, scheme: "http" | "https", more = ""): Promise<string> {
   const members = NODES.map(({ name, address }) => `member=${name}=${scheme}://${address}:${PEER_PORT}`);
   return service.newToken(`size=3&${members.join("&")}${more}`);
@@ -103,7 +103,7 @@ async function startAll(
   return members;
 }
 
-/** Puts and gets with an etcdctl that knows only the domain. @returns the sorted names that `quorate ctl` lists. */
+/** Puts and gets with an etcdctl that knows only the domain. Returns the sorted names that `quorate ctl` lists. */
 async function namesFoundBy(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -185,7 +185,7 @@ test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own er
   expect(member.program.output).toMatch(/error querying DNS SRV records for _etcd-server-ssl/);
 });
 
-test("with both http and https SRV records, etcd 3.5 merges them into one member; quorate rejects", async (context) => {
+test("with both http and https SRV records, etcd 3.5 merges them into one member, and quorate rejects them", async (context) => {
   const needed = both(both(etcd35, quorateNode), findProgram("dnsmasq"));
   const [lab, [[[etcd, quorate], dnsmasq]]] = openLab(context, withNamespace(needed));
   const [{ name, address }, { name: other }] = NODES;

@@ -68,12 +68,12 @@ function listProcesses(lab: Lab): readonly Record<"command" | "environment", str
       if (!/quorate-up|quorate join/.test(command) || readlinkSync(`/proc/${pid}/cwd`) !== lab.dir) return [];
       return { command, environment: readFileSync(`/proc/${pid}/environ`, "utf8") };
     } catch {
-      return []; // It is no process, or has ended meanwhile.
+      return []; // The entry is not a process, or the process has ended in the meantime.
     }
   });
 }
 
-/** @returns lines of `PATH MODE`. */
+/** Returns `PATH MODE` for each file that contains the text. */
 function findFilesWith(text: string, folder: string): readonly string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

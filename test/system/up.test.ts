@@ -38,7 +38,7 @@ function processesOf(lab: Lab): readonly string[] {
           ? [command]
           : [];
       } catch {
-        return []; // It has ended meanwhile.
+        return []; // The process has ended in the meantime.
       }
     });
 }

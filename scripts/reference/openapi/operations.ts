@@ -16,14 +16,14 @@ export type Table = Readonly<Record<string, Schema>>;
 
 export interface Operation {
   readonly id: string;
-  /** Several methods are equivalent. */
+  /** If there are several methods, they all do the same. */
   readonly methods: readonly string[];
   readonly path: string;
-  /** The path in app.ts, if it differs. */
+  /** The path in app.ts, if it differs from `path`. */
   readonly route?: string;
   readonly summary: string;
   readonly description?: string;
-  /** The key in `Authorization`. Only an admin key is always required. */
+  /** The key that the operation takes in `Authorization`. Only an admin key is always required. */
   readonly key?: "newKey" | "ownerKey" | "adminKey";
   readonly query?: Table;
   /** Fields of a URL-encoded body. A GET request has none. */
@@ -96,7 +96,7 @@ function fromFlags(flags: FlagTable): Table {
 
 const PLAIN = "text/plain";
 const json = (name: string): Table => ({ [JSON_TYPE]: ref(name) });
-/** The value does not matter, so `?status` equals `?status=true`. */
+/** A query parameter whose value does not matter, so `?status` equals `?status=true`. */
 const variant = (description: string): Schema => ({ ...text(description), enum: ["", "true"] });
 
 const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };

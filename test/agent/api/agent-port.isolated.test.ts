@@ -205,7 +205,7 @@ describe("the agent's port", () => {
     expect(await post(signer.sign(FREEZE, ""), "", { "content-length": 1e9 })).toBe(400);
   });
 
-  it("keeps answering while a stranger holds more connections than its limit", async () => {
+  it("keeps answering while an unauthenticated client holds more connections than the limit", async () => {
     const { port, address } = await openTestPort();
     const idle = Array.from({ length: 300 }, () =>
       connect(port.port ?? 0, "127.0.0.1").on("error", () => undefined),

@@ -69,7 +69,7 @@ it.for(["http", "https"])(
 );
 
 it.skipIf(!HAS_OPENSSL)(
-  "does not take a member for gone because of a certificate, unless it is another CA's",
+  "does not treat a member as gone after a certificate error, unless the certificate is from another CA",
   async () => {
     stopClock("setTimeout", "clearTimeout");
     const { caFile, issue } = makeAuthority();

@@ -1,4 +1,4 @@
-/** A real agent's port in front of a pretend agent, and other servers, which all end with the test. */
+/** A real agent's port in front of a fake agent, and other test servers. All of them close when the test ends. */
 import { once } from "node:events";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { onTestFinished, vi } from "vitest";
@@ -63,7 +63,7 @@ export function toPeerFlags(caFile: string, { certFile, keyFile }: Issued): stri
   ];
 }
 
-/** @returns `HOST:PORT`. */
+/** Listens on a free port, and returns `HOST:PORT`. */
 export async function listenUntilTestEnds(server: Server): Promise<string> {
   const sockets: Socket[] = [];
   server.on("connection", (socket) => sockets.push(socket.on("error", () => undefined)));
@@ -75,7 +75,10 @@ export async function listenUntilTestEnds(server: Server): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Advances a stopped clock until the promise settles, and lets I/O happen in between. @throws after a minute of that clock. */
+/**
+ * Advances the fake clock until the promise settles, and lets I/O happen in between.
+ * @throws if the promise is still pending after a minute of fake time.
+ */
 export async function advanceUntil<T>(promise: Promise<T>): Promise<T> {
   const settled = Promise.allSettled([promise]);
   for (let ms = 0; ms < 60_000; ms += 50) {

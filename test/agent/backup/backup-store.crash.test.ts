@@ -24,7 +24,7 @@ function save(store: BackupStore, revision: number, keep: number): Promise<strin
   );
 }
 
-/** Decrypts every listed backup. @returns their revisions, oldest first. */
+/** Decrypts every listed backup, and returns their revisions, oldest first. */
 async function readBackups(folder: string): Promise<number[]> {
   const backups = (await openStore(folder).list()).toReversed();
   const contents = backups.map(({ name }) => bytesOf(FORMAT.open(name, [readFileSync(join(folder, name))])));
@@ -35,7 +35,7 @@ test.for([1, new Random(SEED).between(2, 3)])(
   "a backup that keeps %i removes the oldest ones only once it is complete, wherever it crashes",
   async (keep) => {
     const folder = temporaryFolder();
-    // An operator has just lowered the number, so several backups must go.
+    // Assume that an operator has just lowered the number of backups to keep, so several must be removed.
     const older = Array.from({ length: keep + 1 }, (_, at) => at + 1);
     for (const revision of older) await save(openStore(folder), revision, older.length);
     const all = [...older, 10];

@@ -129,7 +129,7 @@ test("an encrypted backup of the registry has a name without a cluster, and with
   expect(format.parse(name)).toEqual(about);
 });
 
-test("a stranger's file without a valid time in its name does not break the listing", async () => {
+test("a foreign file without a valid time in its name does not break the listing", async () => {
   const { files, save, revisions } = open();
   await save(info(1));
   for (const rest of ["notes", "20269999T999999Z"]) files.set(FORMAT.prefix + rest, Buffer.of());

@@ -4,7 +4,11 @@ import { expect } from "vitest";
 import type { Destination } from "#agent/backup/destination.ts";
 import { bytesOf } from "./memory-destination.ts";
 
-/** @param destination An empty one. @param bytes The size of the file to try. */
+/**
+ * Checks that a destination behaves as all of them must.
+ * @param destination An empty destination.
+ * @param bytes The size of the file to try.
+ */
 export async function checkDestination(destination: Destination, bytes: number): Promise<void> {
   const list = async (): Promise<unknown[]> => {
     const files = [];

@@ -12,7 +12,7 @@ test("a directory shows a backup only when it is complete, and keeps nothing of 
   expect(statSync(folder).mode & 0o777).toBe(0o700);
 });
 
-test("a directory loses the unfinished backup of a killed process, but no other file", async () => {
+test("a directory destination deletes the unfinished backup of a killed process, but no other file", async () => {
   const folder = temporaryFolder();
   const abandoned = "tmpAAAAAAAA-cluster-1.backup";
   const growing = "tmpBBBBBBBB-cluster-2.backup";

@@ -12,7 +12,10 @@ const OBJECT = { Bucket: "bucket", Key: "a/b/name" };
 
 type Input = Readonly<Record<string, unknown>>;
 
-/** @param respond Gets the name of each operation, such as `PutObject`. A request's `Body` is recorded as its length. */
+/**
+ * Opens a bucket that records its requests instead of sending them. A request's `Body` is recorded as its length.
+ * @param respond Gets the name of each operation, such as `PutObject`.
+ */
 async function openBucket(respond: (operation: string, input: Input) => object = () => ({})) {
   const requests: [operation: string, input: Input][] = [];
   const send = (command: { input: Input }, { abortSignal }: { abortSignal: AbortSignal }) => {
@@ -92,7 +95,7 @@ test("a listing follows every page, even an empty one, and names the files witho
   expect(requests[0]).toEqual(["ListObjectsV2", { Bucket: "bucket", Prefix: "a/b/cluster-" }]);
 });
 
-test("a listing without an end fails", async () => {
+test("an endless listing fails", async () => {
   const { bucket, requests } = await openBucket(() => ({ IsTruncated: requests.length < 2000 }));
   await expect(list(bucket)).rejects.toThrow("1000 pages");
 });

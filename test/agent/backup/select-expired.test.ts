@@ -69,7 +69,7 @@ test.for([YEAR_MS, -YEAR_MS])("a jump of the clock by %i ms costs each rule at m
   expect(before.filter((backup) => !bucket.backups.includes(backup)).length).toBeLessThanOrEqual(3);
 });
 
-test("backups from the future do not take the places of later ones", () => {
+test("backups dated in the future do not displace the backups that are taken after them", () => {
   const bucket = new Bucket().run(30);
   bucket.now -= YEAR_MS;
   expect(bucket.run(30).ages.slice(0, 25)).toEqual(count(25, 0, 1));
@@ -110,7 +110,7 @@ test("a cluster that may be a copy removes its predecessor's backups only after 
   expect(bucket.run(2, SECOND).backups).toHaveLength(1);
 });
 
-test("a copy never removes the past of an original that takes a backup once a week", () => {
+test("a copy never removes the old backups of an original that takes a backup once a week", () => {
   const third = { clusterId: "c3", generation: 3 };
   const bucket = new Bucket().run(2).run(1, SECOND);
   for (let week = 0; week < 4; week++) {
@@ -121,7 +121,7 @@ test("a copy never removes the past of an original that takes a backup once a we
   expect([bucket.count(FIRST), bucket.count(SECOND)]).toEqual([2, 5]);
 });
 
-test("a copy does not take an original that was restored for one that has ended", () => {
+test("a copy does not mistake an original that was restored for a cluster that has ended", () => {
   const bucket = new Bucket().run(5).run(1, SECOND).run(1, { clusterId: "c3", generation: 3 });
   bucket.retention = 1;
   expect(bucket.run(2 * WEEK_HOURS, SECOND).count(FIRST)).toBe(5);

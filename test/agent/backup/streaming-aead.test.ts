@@ -5,7 +5,7 @@ import { bytesOf } from "./memory-destination.ts";
 
 const KEY = Buffer.alloc(32, 7);
 const SEGMENT = 1024 * 1024;
-/** The plain bytes that fill the first segment, and each later one. */
+/** How many bytes of plain text fit in the first segment, and in each later segment. */
 const FIRST = SEGMENT - 56;
 const LATER = SEGMENT - 16;
 

@@ -26,7 +26,7 @@ test.for(["", '{"attempts":1}'])("the state %j is an error until its file is mov
   expect(disk.readState()).toEqual(EMPTY_STATE);
 });
 
-test("a machine that has registered in vain looks like neither a member nor a proxy", () => {
+test("a machine that has registered but never started looks like neither a member nor a proxy", () => {
   const dataDir = temporaryFolder();
   mkdirSync(join(dataDir, "proxy"));
   const disk = openDisk({ dataDir });
@@ -43,7 +43,7 @@ test("the log's free space is measured only if its folder is on another file sys
   expect(openDisk({ dataDir, walDir: "/dev/not/yet/created" }).freeWalBytes()).toBeTypeOf("number");
 });
 
-test("a build takes no folder that the machine has not moved aside", async () => {
+test("a build only accepts a folder that the machine has moved aside", async () => {
   const source = { type: "data", folder: "aside-1/../.." } as const;
   const building = openDisk({ dataDir: temporaryFolder() }).build(
     { source, cluster: NEW_CLUSTER, revision: 9 },

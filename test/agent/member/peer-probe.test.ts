@@ -10,7 +10,7 @@ import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 
-/** A stalled server looks paused for a moment. */
+/** A long timeout, because a server that stalls on a busy machine looks paused for a moment. */
 const PATIENT = { timeout: 60_000 };
 
 async function memberAt(server: Server, scheme: string) {
@@ -24,7 +24,7 @@ async function memberAt(server: Server, scheme: string) {
 async function stateOf(server: Server, scheme: string, ...flags: string[]): Promise<() => Promise<string>> {
   const config = nodeConfig(...flags);
   const probe = new PeerProbe(clusterAccess(config, credentialsIn({})), new AbortController().signal);
-  // The request for the members fails in each case, but only after a timeout for a paused member.
+  // Stub the request for the member list. It fails in every case anyway, but for a paused member only after a timeout.
   vi.spyOn(probe, "views").mockResolvedValue([]);
   const member = await memberAt(server, scheme);
   return async () => (await probe.reach(member, 1n)).state;

@@ -35,7 +35,10 @@ interface Answer {
   readonly headers?: Record<string, string>;
 }
 
-/** Machine "a". The service also lists the registrations that it posts. Its start ends after an hour. */
+/**
+ * Sets up machine "a" and a service that responds as `answer` says. The service also lists the registrations that the
+ * machine has posted. The machine's start is cut off after an hour.
+ */
 function machine(answer: (nowMs: number) => Answer, { joinOnly = false, views = [] as PeerView[] } = {}) {
   const seen = { nowMs: 1, nonce: undefined as string | undefined, posts: [] as Envelope[], requests: 0 };
   const request = (_url: URL, { body }: { body?: unknown }) => {

@@ -1,4 +1,7 @@
-/** A machine's decisions against the real service, when a stranger, a restore or the service's transport interferes. */
+/**
+ * Tests a machine's decisions against the real service, when an attacker, a restored registry or the service's
+ * transport interferes.
+ */
 import { expect, onTestFinished, test } from "vitest";
 import { Founding, type FoundingResult } from "#agent/membership/founding.ts";
 import { reportCluster } from "#agent/token/report-cluster.ts";
@@ -40,7 +43,10 @@ function create(token: SignedToken, size: number): Promise<unknown> {
   return token.post({ purpose: "descriptor", size, time: Date.now(), foundUntil: Date.now() + WINDOW_MS });
 }
 
-/** Starts FOUNDER without data, and no peer answers it. @param date Its time of day. */
+/**
+ * Starts FOUNDER without data. No peer answers it.
+ * @param date The time on the machine's clock.
+ */
 function beginAt(token: SignedToken, nonce: string, date: number): Promise<FoundingResult> {
   const mark = { read: () => nonce, create: () => nonce, remove() {} };
   const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
@@ -76,7 +82,7 @@ test.for([
   },
 );
 
-test("a stranger with the URL can neither replace a founder's registration, send the first report, resize nor delete", async () => {
+test("someone who only has the token's URL cannot replace a founder's registration, send the first report, resize or delete", async () => {
   const server = await serve();
   const key = new TokenKey();
   const stranger = new TokenKey();

@@ -2,7 +2,7 @@ import { reportMemory } from "#agent/token/report-memory.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 
-/** The reader of a machine that has just started, and has no stored report. */
+/** Returns the token reader of a machine that has just started and has no stored report. */
 export function openReader(token: SignedToken): TokenReader {
   const name = token.key.token;
   return new TokenReader(

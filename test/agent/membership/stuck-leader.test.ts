@@ -4,7 +4,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 
 const VOTERS = [1n, 2n, 3n];
 
-/** Rejects one change a second for a minute. @returns the moves of the leadership, as `SECOND:ID`. */
+/** Rejects one membership change a second for a minute, and returns the leadership transfers as `SECOND:ID`. */
 async function movesWith(
   changes: (second: number) => Partial<Leadership>,
   code: "unhealthy" | "unavailable" = "unhealthy",

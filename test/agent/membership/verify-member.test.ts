@@ -10,7 +10,7 @@ const member = (n: number): Member => ({
   isLearner: false,
 });
 
-test("a list of members that only half of the answering members have is not believed", async () => {
+test("a member list is not trusted if only half of the responding members have it", async () => {
   const lists: Record<string, Member[]> = { url1: [member(1)], url2: [member(2)] };
   const probe = {
     members: (url: string) => Promise.resolve({ clusterId: 1n, members: lists[url] }),

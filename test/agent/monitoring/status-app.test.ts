@@ -37,14 +37,14 @@ async function get(source: StatusSource | undefined, path: string, method = "GET
   return `${response.status} ${await response.text()}`;
 }
 
-/** @returns the values by their names, without the prefix. */
+/** Fetches `/metrics`, and returns the values by metric name, without the `quorate_agent_` prefix. */
 async function scrape(source: StatusSource | undefined): Promise<Record<string, number>> {
   const lines = (await get(source, "/metrics")).matchAll(/^quorate_agent_(\S+) (\S+)$/gm);
   return Object.fromEntries([...lines].map(([, name = "", value]) => [name, Number(value)]));
 }
 
 describe("the status port", () => {
-  it("says no, and still serves metrics, while the agent starts", async () => {
+  it("reports not ready, but serves metrics, while the agent starts", async () => {
     expect(await get(undefined, "/readyz")).toBe("503 the agent is starting\n");
     expect(await get(undefined, "/safe-to-stop")).toBe("503 the agent is starting\n");
     expect(await scrape(undefined)).toMatchObject({

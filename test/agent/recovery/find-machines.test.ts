@@ -97,7 +97,7 @@ describe("the search for machines", () => {
     await expect(search([], {}, new TypeError("a bug"))).rejects.toThrow("a bug");
   });
 
-  it("does not take its own interruption for the machines' silence", async () => {
+  it("does not report machines as silent when the search itself is interrupted", async () => {
     await expect(search([], { signal: AbortSignal.abort(new Error("stopped")) })).rejects.toThrow("stopped");
   });
 

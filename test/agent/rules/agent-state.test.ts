@@ -36,7 +36,7 @@ const C3 = makeLineage({
   generation: 3,
   replaces: [makeReplaced(), makeReplaced({ clusterId: "c2" })],
 });
-/** It has replaced c1 too, without knowing of c2. */
+/** A lineage that has also replaced c1, without knowing of c2. */
 const RIVAL = makeLineage({ clusterId: "c9" });
 
 describe("recording an attempt", () => {

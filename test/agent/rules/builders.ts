@@ -31,7 +31,7 @@ export function makeMember(n: number, more: Partial<ReportedMember> = {}): Repor
   return { ...makeContact(n), id: `a${n}`, clientUrls: [], isLearner: false, ...more };
 }
 
-/** The voters 1 to `count`. */
+/** Builds the voters 1 to `count`. */
 export function makeMembers(count: number, prefix = "a"): ReportedMember[] {
   return Array.from({ length: count }, (_, at) => makeMember(at + 1, { id: `${prefix}${at + 1}` }));
 }
@@ -40,7 +40,10 @@ type DataOptions = Partial<
   DataStatus & Pick<DataContents, "revision" | "leftIds" | "writtenAt"> & DataContents["lastEntry"]
 >;
 
-/** By default, it is one of three voters of c1, and its log ends at term 2 and index 100. */
+/**
+ * Builds the data of machine `n`. By default, it belongs to one of three voters of c1, and its log ends at term 2 and
+ * index 100.
+ */
 export function makeData(n: number, options: DataOptions = {}): DataStatus {
   const {
     term = 2,
@@ -117,7 +120,7 @@ export function serve(machine: AnsweringMachine, role: "leader" | "follower" = "
   return { ...machine, data: machine.data && { ...machine.data, contents: undefined }, member: { role } };
 }
 
-/** By default, it was taken of c1 at 11:00. */
+/** Builds a backup. By default, it was taken of c1 at 11:00. */
 export function makeBackup(index: number, more: Partial<ListedBackup> = {}): ListedBackup {
   return {
     name: `backup-${index}`,

@@ -143,7 +143,7 @@ describe("a recovery", () => {
     ).toBe("m1");
   });
 
-  it("sees no rival in an empty log, or in old data whose cluster only the report remembers", () => {
+  it("does not count an empty log as a competing source, nor old data whose cluster only the report remembers", () => {
     expect(choose([makeSurvivor(1), makeSurvivor(2, { clusterId: "c9", index: 0 })])).toBe("m1");
     const report = makeReport({ clusterId: "c2", replaces: ["c1"] });
     expect(choose([makeRecovered(1, {}, { ...ASIDE, lineage: undefined })], { report })).toBe("m1");

@@ -119,7 +119,7 @@ describe("the chosen machine", () => {
     );
   });
 
-  it("passes on the way out of an obstacle that the operator's command cannot see", () => {
+  it("passes on the advice for an obstacle that the operator's command cannot see", () => {
     const survey = makeSurvey([FIRST], { 2: { peer: { type: "listening" } } });
     expect(() => confirmPlan(order([FIRST], ["m2", "m3"]), survey)).toThrow(
       /the peer port of m2 answers.*restart `quorate join` there/,

@@ -151,7 +151,10 @@ const DOUBTS = [
   "gap",
 ] as const;
 
-/** Surveys a cluster once a second. Member 1 leads, and member 0 is silent except for the given doubts. */
+/**
+ * Surveys a cluster once a second. Member 1 leads and member 0 is silent. Each entry of `doubts` adds a reason to doubt
+ * that silence in its second.
+ */
 function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clockMs: number): TimedSurvey[] {
   return doubts.map((doubt, at) => {
     const count = (wanted: typeof doubt): number =>
@@ -214,7 +217,7 @@ test.for(["answers", "listens"] as const)(
 test.for([
   ["NOSPACE", "quorate status"],
   ["CORRUPT", "etcdctl alarm disarm"],
-])("a newcomer names the alarm %s and the way out, unless it is not needed", ([name, command]) => {
+])("a newcomer names the alarm %s and how to clear it, unless that is not needed", ([name, command]) => {
   const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
   expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
     type: "wait",

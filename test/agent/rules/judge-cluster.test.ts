@@ -69,7 +69,7 @@ function createData(n: number, more: Partial<DataStatus>): DataStatus {
   };
 }
 
-/** By default, machine 1 leads a healthy cluster of three. */
+/** Builds the status of machine `n`. By default, machine 1 leads a healthy cluster of three. */
 function answer(
   n: number,
   more: Partial<AnsweringMachine> = {},
@@ -99,7 +99,10 @@ function answer(
   };
 }
 
-/** `agent` and `peer` are what machine 3 does if it is missing. Other missing machines refuse connections. */
+/**
+ * Evaluates the cluster. If machine 3 is missing, `agent` and `peer` say how its two ports behave. Other missing
+ * machines refuse connections.
+ */
 function judge(
   machines: readonly AnsweringMachine[],
   more: TokenHints & { agent?: ConnectionFailure; peer?: PeerAnswer } = {},
@@ -262,7 +265,7 @@ describe("the status of a cluster without a leader", () => {
       machines: [alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })],
     },
     { what: "an empty machine", machines: [alone, answer(2, { ...SPARE, activity: { type: "starting" } })] },
-    { what: "a stranger with an expired certificate", machines: [alone, answer(4, expired)] },
+    { what: "a foreign machine with an expired certificate", machines: [alone, answer(4, expired)] },
     {
       what: "a learner beside half of the voters",
       machines: [1, 3].map((n) =>
@@ -488,8 +491,8 @@ describe("the status of a machine in a cluster that has a quorum", () => {
   });
 });
 
-describe("the token's part in a cluster's status", () => {
-  it("is to name the alarms of this cluster, and of no other", () => {
+describe("in a cluster's status, the token", () => {
+  it("supplies the alarms of this cluster, and of no other", () => {
     const alarms = [
       { member: "a2", type: "NOSPACE" },
       { member: "a9", type: "CORRUPT" },
@@ -501,18 +504,18 @@ describe("the token's part in a cluster's status", () => {
       /m2 .*NOSPACE.*quorate status.*member a9 .*CORRUPT.*hashkv/,
     );
     expect(judge(THREE, { report: { ...RECOVERED, health } }).findings).toEqual([]);
-    // The machines' own word is newer, and needs no service.
+    // The alarms that the machines report themselves are newer than the token's, and need no service.
     expect(listCodes(judge([...TWO, answer(3, { alarms })], {}))).toEqual(["alarm", "alarm"]);
     expect(judge([...TWO, answer(3, { alarms: [] })], { report: { ...REPORT, health } }).findings).toEqual(
       [],
     );
   });
 
-  it("is to give the size if no machine answers and its report lists nobody", () => {
+  it("supplies the size if no machine answers and its report lists nobody", () => {
     expect(judge([], { report: { ...REPORT, members: [] }, size: 5 }).size).toBe(5);
   });
 
-  it("is only a warning, after the errors, if the service is down", () => {
+  it("causes only a warning, after the errors, if the service is down", () => {
     const error = new RefusedError("token_unknown", "no such token", { advice: "adopt it" });
     expect(judge(THREE, { error })).toMatchObject({
       state: "healthy",

@@ -16,7 +16,11 @@ const SECRETS: Readonly<Record<string, readonly SecretStatus[]>> = {
   backedUp: [{ ...NEW, hasBackup: true }, OLD],
 };
 
-/** @param holdings One word for each machine. A fourth machine is a spare, and "!" marks a member without a leader. */
+/**
+ * Evaluates the replacement of a secret.
+ * @param holdings One word for each machine, which says what secrets it has. A fourth machine is a spare, and "!" marks
+ * a member without a leader.
+ */
 function judge(holdings: string, command = "both", more: Partial<AnsweringMachine> = {}) {
   const machines = holdings.split(" ").flatMap((word, at) => {
     if (word === "silent") return [];

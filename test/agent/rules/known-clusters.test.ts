@@ -22,7 +22,7 @@ const UNSTARTED = { name: "" };
 const LEARNER = { isLearner: true };
 const REPORT_OF_FIVE = { report: makeReport({ members: makeMembers(5) }) };
 
-/** The first `count` machines of this member list. */
+/** Builds the first `count` machines as survivors that have this member list. */
 const survive = (count: number, members = makeMembers(3)): Machines =>
   makeMembers(count).map((_, at) => makeSurvivor(at + 1, { members }));
 

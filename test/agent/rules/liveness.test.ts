@@ -18,7 +18,10 @@ const SILENT = { type: "silent", sinceMs: 100 };
 
 type Changes = Partial<TimedSurvey>;
 
-/** The counters of members 1 and 2. @param bytes What each of them has received from member 3. */
+/**
+ * Builds the traffic counters of members 1 and 2.
+ * @param bytes How much each of them has received from member 3.
+ */
 function count(
   leaders: readonly bigint[],
   bytes: readonly number[] = [50, 50],
@@ -33,7 +36,9 @@ function count(
   return { traffic: new Map(counters) };
 }
 
-/** Judges member 3 after one survey a second. By default it does not answer, and member 1 leads. */
+/**
+ * Assesses member 3 after a series of surveys, one a second. By default, member 3 does not answer and member 1 leads.
+ */
 function judge(changes: readonly Changes[]) {
   const surveys = changes.map((more, at) => ({
     members: MEMBERS,

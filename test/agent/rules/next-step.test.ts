@@ -20,7 +20,10 @@ import {
 } from "./builders.ts";
 
 const CLUSTER = { text: "", token: "", members: new Map() };
-/** A new verdict does not compile until it has its column. The admissions are to c1. */
+/**
+ * The columns of the table. A new kind of verdict does not compile until it is added here. Verdicts that admit the
+ * machine admit it to c1.
+ */
 const PEERS = {
   none: undefined,
   start: { type: "start" },

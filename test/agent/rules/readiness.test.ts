@@ -9,7 +9,7 @@ type Change = Partial<Omit<MachineStatus, "member">> & { member?: Partial<Member
 const WITH_LEARNER = [...makeMembers(3), makeMember(4, { isLearner: true })];
 const SECRET_REASON = "cannot read /etc/quorate/secret";
 
-/** By default, machine 1 leads three voters. */
+/** Builds the status of voter `n`. By default, machine 1 leads three voters. */
 function makeVoter(n: number, change: Change = {}, members = makeMembers(3)): MachineStatus {
   const role = n === 1 ? "leader" : "follower";
   const healthy: MemberStatus = { role, appliedIndex: 100, cluster: { clusterId: "c1", members } };
@@ -21,7 +21,7 @@ function makeVoter(n: number, change: Change = {}, members = makeMembers(3)): Ma
   };
 }
 
-/** A machine's change is `null` if its agent is silent. */
+/** Builds the evidence from all machines. Pass `null` as a machine's change if its agent is silent. */
 function ask(changes: Record<number, Change | null> = {}, members = makeMembers(3), size = 3): StopEvidence {
   const answers = members.map((member, at) => {
     const change = changes[at + 1];

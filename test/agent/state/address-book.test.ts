@@ -14,7 +14,7 @@ function claimPort(port: number) {
 }
 
 describe("the address book", () => {
-  it("believes this machine, an agent's own word, the disk, the lineage, announcements and the report, in that order", async () => {
+  it("prefers this machine, an agent's own response, the disk, the lineage, announcements and the report, in that order", async () => {
     const { store } = openStore({
       member: { clusterId: "c1", memberId: "a1", members: claimPort(3) },
       lineage: makeLineage({ members: claimPort(4) }),

@@ -44,7 +44,7 @@ describe("the state store", () => {
     expect(writeState.mock.calls).toEqual([[NEXT]]);
   });
 
-  it("does not take a bug for a full disk", () => {
+  it("does not mistake a bug for a full disk", () => {
     const { store, writeState } = openStore();
     writeState.mockImplementation(() => {
       throw new TypeError("a bug");

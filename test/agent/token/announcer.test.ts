@@ -17,7 +17,7 @@ async function openAnnouncer(announcements: readonly Announcement[] = []) {
     date: () => NOW,
     sleep: () => Promise.resolve(),
   });
-  /** @returns the message that was sent. */
+  /** Updates the announcer at this time, and returns the message that it sent. */
   const update = async (nowMs: number, news: News | undefined) => {
     time.nowMs = nowMs;
     service.post.mockClear();

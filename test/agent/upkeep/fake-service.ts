@@ -7,7 +7,7 @@ import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 export class FakeService {
   readonly key = new TokenKey();
   readonly accepted: Verified<Report>[] = [];
-  /** Undefined makes the token unknown. */
+  /** Set this to undefined to make the token unknown to the service. */
   report: Verified<Report> | undefined;
   failure: Error | undefined;
   postFailure: Error | undefined;

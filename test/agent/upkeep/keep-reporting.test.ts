@@ -226,7 +226,7 @@ test("a damaged or unwritable report file does not stop the reports", async () =
   expect(member.lines[0]).toContain("cannot keep the token's report");
 });
 
-test("a memory creates its folder, unless it is read-only", async () => {
+test("the report memory creates its folder, unless it is read-only", async () => {
   const { token } = await start();
   const folder = join(temporaryFolder(), "agent");
   const openReadOnly = () => reportMemory(token.key.token, folder, { isReadOnly: true });

@@ -29,6 +29,6 @@ test.each([
   ["lost-quorum", undefined, "did you mean cluster/lost-quorum?"],
   ["../package", undefined, "`quorate docs` lists the pages"],
   ["cluster/members", "add", ", add-a-member"],
-])("the unknown page or section %s %s is rejected with a way out", async (page, section, hint) => {
+])("the unknown page or section %s %s is rejected with a hint", async (page, section, hint) => {
   await expect(pageText(page, section)).rejects.toThrow(hint);
 });

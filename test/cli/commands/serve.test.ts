@@ -1,4 +1,7 @@
-/** `quorate serve` as a person runs it: what it prints, how it starts, rejects and stops. */
+/**
+ * Runs `quorate serve` as a user does, and checks what it prints, how it starts and stops, and which settings it
+ * rejects.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -113,7 +116,7 @@ test("a second signal stops serve at once", async () => {
   await stuck.until(/100 Continue/);
   child.kill("SIGTERM");
   await expect.poll(stderr, { interval: 5 }).toContain("stopping: finishing requests in flight");
-  // Twice within half a second is still the same Ctrl-C.
+  // Keep sending the signal, because a repeat within half a second still counts as the first one.
   const insist = setInterval(() => child.kill("SIGTERM"), 50);
   expect(await exited).toBe(1);
   clearInterval(insist);
@@ -175,7 +178,7 @@ test("an invalid registry file is rejected in one line", async () => {
     "http://127.0.0.1:0",
   ]);
   expect(outcome.code).toBe(1);
-  // The log may say more; what stopped it is one line.
+  // There may be JSON log lines too, but the error that stopped the service must be a single plain line.
   const plain = outcome.stderr.split("\n").filter((line) => line !== "" && !line.startsWith("{"));
   expect(plain).toEqual([expect.stringMatching(/^quorate: .*registry\.db: it is not an SQLite database/)]);
 });

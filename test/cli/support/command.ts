@@ -1,4 +1,4 @@
-/** Runs `bin/quorate` as a person does, and fakes of the service that it asks. */
+/** Runs `bin/quorate` as a user does, and starts fake services for it to talk to. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
@@ -16,11 +16,11 @@ export interface Outcome {
 
 export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
-  /** Called with everything standard error holds so far, whenever there is more. */
+  /** Called whenever the command writes to standard error, with everything that it has written there so far. */
   readonly onStderr?: (text: string, child: ChildProcess) => void;
 }
 
-/** The environment without what this machine may have set for quorate. */
+/** Returns the environment without any QUORATE_ variables that are set on this machine. */
 function cleanEnvironment(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_"));
   return { ...Object.fromEntries(kept), ...more };
@@ -52,7 +52,7 @@ export function quorate(args: readonly string[], options: RunOptions = {}): Prom
   return run(QUORATE, args, options);
 }
 
-/** An HTTP server on a free port. @returns its URL without a final slash, and how to end it. */
+/** Starts an HTTP server on a free port. Returns its URL, without a trailing slash, and a function that closes it. */
 export async function serveHttp(
   listener: RequestListener,
 ): Promise<{ readonly url: string; readonly close: () => void }> {

@@ -1,4 +1,4 @@
-/** Runs a command in the test's own process, which saves a start. Only for commands that need no server. */
+/** Runs a command in the test's own process, which saves starting a new one. Only for commands that need no server. */
 import { vi } from "vitest";
 import { runCli } from "#cli/run.ts";
 import type { Outcome } from "./command.ts";

@@ -107,7 +107,7 @@ test("a v2 discovery observer gets the cluster from the service without register
 });
 
 describe("--discovery-proxy", () => {
-  /** Forwards absolute-form requests as Go sends them, and notes them. */
+  /** Starts a proxy that forwards absolute-form requests, as Go sends them, and records them. */
   async function startProxy() {
     const seen: string[] = [];
     const server = createServer((incoming, outgoing) => {

@@ -14,7 +14,7 @@ afterEach(() => {
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
-/** A server that notes each request line and answers with what `handle` says. */
+/** Starts a server that records each request line and lets `handle` respond. */
 async function serve(handle: Handler): Promise<{ url: string; lines: string[] }> {
   const lines: string[] = [];
   const server = createServer((request, response) => {

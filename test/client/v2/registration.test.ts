@@ -26,7 +26,7 @@ interface Entry {
   readonly createdIndex: number;
 }
 
-/** A v2 key directory in memory, which answers in JSON as etcd does. */
+/** An in-memory v2 key directory, which responds with the same JSON as etcd. */
 class Service {
   index = 10;
   readonly entries: Entry[] = [];
@@ -42,7 +42,7 @@ class Service {
     return entry;
   }
 
-  /** Undefined: a poll with nothing to say yet. */
+  /** Returns undefined for a long poll that has no event yet. */
   answer(ask: TokenRequest): TokenResponse | undefined {
     switch (ask.type) {
       case "read": {
@@ -89,7 +89,7 @@ class Service {
   }
 }
 
-/** Lets one member ask until it waits for others, pauses, or ends. */
+/** Sends one member's requests to the service until the member waits for others, pauses, or finishes. */
 function drive(
   registration: V2Registration,
   service: Service,

@@ -1,4 +1,4 @@
-/** Answers of etcd 3.4.23, of today's public discovery server, and of things that are neither. */
+/** Parses responses from etcd 3.4.23, from today's public discovery server, and from servers that are neither. */
 
 import { describe, expect, test } from "vitest";
 import { excerpt } from "#client/http/excerpt.ts";

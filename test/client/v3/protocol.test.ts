@@ -21,9 +21,9 @@ const valueOf = (n: number): string => `m${n}=${urlOf(n)}`;
 /** A fake registry that records calls and injects failures. */
 class Registry implements DiscoveryRpc {
   readonly calls: string[] = [];
-  /** Text of a call to the failures that it has yet to meet. */
+  /** The errors that the next calls fail with, by the text of the call. */
   readonly failures = new Map<string, RpcError[]>();
-  /** The events of each watch, which fails after the last one. */
+  /** The events that each watch delivers. A watch fails after its last event. */
   readonly watches: RegistryEvent[][] = [];
   pairs: RegistryPair[] = [];
   revision = 1;

@@ -1,4 +1,4 @@
-/** The files of this project as git knows them, for rules that read text. */
+/** The project's files according to git, for the conventions that are checked by reading text. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { importsOf } from "./imports-of.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 
-/** Paths from the root, of files that are committed or staged and not deleted since. */
+/** The files that are committed or staged and have not been deleted since, as paths from the root. */
 export const tracked: readonly string[] = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT })
   .toString()
   .split("\0")
@@ -16,7 +16,7 @@ export function read(file: string): string {
   return readFileSync(join(ROOT, file), "utf8");
 }
 
-/** `file:line: text` of every line that matches. */
+/** Returns `file:line: text` for every line that matches. */
 export function linesMatching(files: readonly string[], pattern: RegExp): string[] {
   return files.flatMap((file) =>
     read(file)

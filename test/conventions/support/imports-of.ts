@@ -7,7 +7,7 @@ const { imports: ALIASES } = JSON.parse(readFileSync(join(ROOT, "package.json"),
   imports: Readonly<Record<string, string>>;
 };
 
-/** The project's files that a file imports, also on demand. All paths are from the root. */
+/** Returns the project's files that a file imports, statically or dynamically. All paths are from the root. */
 export function importsOf(file: string, source: string): string[] {
   return [...source.matchAll(/(?:from|import)\s*\(?\s*"(\.{1,2}|#\w+)\/([^"]+)"/g)].map(
     ([, start = "", rest = ""]) => {

@@ -16,7 +16,10 @@ import { basename, dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type Outcome, ROOT, run } from "#test/cli/support/command.ts";
 
-/** Records its command in npm.log. `ON_CI` and `ON_PACK` are code that runs when half of the work is done. */
+/**
+ * A fake npm, which records its command in npm.log. It runs the code in `ON_CI` or `ON_PACK` when half of its work is
+ * done.
+ */
 const NPM = `
   const fs = require("node:fs");
   const [command, ...args] = process.argv.slice(2);
@@ -35,7 +38,10 @@ const NPM = `
     fs.appendFileSync(file, archive.subarray(100));
   }`;
 
-/** Records its arguments in micromamba.log. `ON_CREATE` is code that runs when the prefix has a Node, but is incomplete. */
+/**
+ * A fake micromamba, which records its arguments in micromamba.log. It runs the code in `ON_CREATE` when the prefix has
+ * a Node but is still incomplete.
+ */
 const MICROMAMBA = `
   const fs = require("node:fs");
   const args = process.argv.slice(2);
@@ -48,7 +54,7 @@ const MICROMAMBA = `
   console.log("Transaction starting");
   eval(process.env.ON_CREATE ?? "");`;
 
-/** The PATH has no other programs of this machine, because it may have a real micromamba. */
+/** Only these programs are on the clone's PATH, because the machine may have a real micromamba. */
 const PROGRAMS = ["find", "gzip", "readlink", "tar", "touch"];
 
 const BUILD = `

@@ -1,4 +1,7 @@
-/** Restores that end early, and the rarer stops of both commands. Each story follows the advice to a healthy cluster. */
+/**
+ * Covers restores that end early, and the rarer ways in which `recover` and `restore` stop. Each test follows the
+ * printed advice until the cluster is healthy.
+ */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { Operator } from "./operator.ts";

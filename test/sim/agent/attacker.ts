@@ -1,4 +1,7 @@
-/** Somebody with the secret but without a route to the machines. He signs messages, and answers whoever dials him. */
+/**
+ * An attacker who has the secret but no route to the machines. It signs messages, and responds to any machine that
+ * dials it.
+ */
 import type { AgentApi } from "#agent/ports/agent-api.ts";
 import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
 import type { Greeting } from "#agent/rules/agent-state.ts";
@@ -20,10 +23,13 @@ const MEMBERS = [{ ...CONTACT, id: "bad", clientUrls: [ATTACKER_URL], isLearner:
 const CLUSTER_ID = "badc";
 
 export class Attacker implements AgentApi {
-  /** What his peer port claims. Undefined while he is away. */
+  /** The cluster that the attacker's peer port claims to be in. Undefined while the attacker is inactive. */
   cluster: ClusterMembers | undefined;
   hasStruck = false;
-  /** The data that he claims to have. With it, he plays along with a recovery instead of fencing the cluster. */
+  /**
+   * The data that the attacker claims to have. While this is set, it plays along with a recovery instead of fencing the
+   * cluster.
+   */
   #disguise: DataStatus | undefined;
   readonly #world: World;
   #attempts: readonly OpenAttempt[] = [];
@@ -32,7 +38,10 @@ export class Attacker implements AgentApi {
     this.#world = world;
   }
 
-  /** Reports that his own cluster has replaced all others, or that he is the only member of the real one. */
+  /**
+   * Sends a forged report: either that the attacker's cluster has replaced all others, or that the attacker is the only
+   * member of the real cluster.
+   */
   strike(claim: "replaced" | "removed"): void {
     const { service, clusters, size, date: time } = this.#world;
     const { clusterId = CLUSTER_ID, generation = 1, sequence = 0 } = service.report ?? {};
@@ -54,7 +63,7 @@ export class Attacker implements AgentApi {
     service.publish({ purpose: "announcement", ...CONTACT, time, kind: "waiting", reason: "call me" });
   }
 
-  /** Claims to be the member that has this data, or with undefined, to be himself. */
+  /** Claims to be the member that has this data. Pass undefined to drop the disguise. */
   poseAs(data: Data | undefined): void {
     this.#disguise = data && {
       clusterId: data.cluster.id,
@@ -67,7 +76,7 @@ export class Attacker implements AgentApi {
     };
   }
 
-  /** His cluster has a quorum, and says that everybody else has left. */
+  /** Opens the attacker's cluster, which claims to have a quorum and says that every other member has left. */
   openCluster(process: Process, location: ClusterLocation, signal: AbortSignal): OpenCluster | undefined {
     if (!location.peerUrls.includes(ATTACKER_URL)) return undefined;
     const client = new ClusterClient(process, location, signal);

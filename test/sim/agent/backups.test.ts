@@ -11,7 +11,10 @@ import { type Script, story } from "./script.ts";
 const OFTEN = { backupIntervalMs: 20_000 };
 const LATEST = { time: "latest" } as const;
 
-/** Asks several times within one interval, and returns each different verdict of `quorate status` and of the token. */
+/**
+ * Checks the status several times within one backup interval, and returns the distinct verdicts of `quorate status` and
+ * of the token.
+ */
 async function watchVerdicts({ world, operator, wait }: Script): Promise<readonly string[]> {
   const seen = new Set<string>();
   for (let count = 0; count < 4; count++) {
@@ -110,7 +113,7 @@ describe("backups that have stopped make the cluster degraded", () => {
 });
 
 test(
-  "a clock that is set forward brings a backup instead of an alarm",
+  "a clock that jumps forward causes a backup instead of an alarm",
   story(
     async ({ world, m1, operator, wait }) => {
       m1.clockAheadMs = 3 * 3_600_000;
@@ -139,7 +142,7 @@ test(
 );
 
 test(
-  "a client that holds the turn forever only delays the backups",
+  "a client that holds the backup lock forever only delays the backups",
   story(async (script, cluster) => {
     const { world, operator, wait } = script;
     await world.waitFor(() => cluster.backupTurn === undefined, 10_000);

@@ -20,12 +20,15 @@ export interface Backup {
   isDamaged: boolean;
 }
 
-/** @returns undefined without `--backup-to`. */
+/** Returns the backups that this machine can see, or undefined without `--backup-to`. */
 export function listVisible(host: Host): readonly Backup[] | undefined {
   return host.has("backupsHidden") ? host.backups?.slice(0, 1) : host.backups;
 }
 
-/** @returns the backup, which a crash may have kept from being stored. @throws BackupError */
+/**
+ * Stores a backup and returns its listing. If the process has crashed, the backup is returned but not stored.
+ * @throws BackupError if the upload fails.
+ */
 export function storeBackup(
   host: Host,
   write: (change: () => void) => void,

@@ -1,7 +1,7 @@
 /** The names under which the simulator counts what it has tried, and what it has reached. */
 import { LIES } from "#test/support/hostile/hostile-service.ts";
 
-/** faults.ts chooses the time of these. */
+/** Faults that faults.ts schedules at random times. */
 export const EVENTS = [
   "powerCut",
   "disaster",
@@ -46,7 +46,7 @@ export const EVENTS = [
   "attack",
 ] as const;
 
-/** These strike a single call, durable step or command. */
+/** Faults that hit a single call, durable write or command. */
 export const ACCIDENTS = [
   "crashBefore",
   "crashAfter",

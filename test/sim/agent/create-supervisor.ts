@@ -101,7 +101,7 @@ function createUpkeepPorts(
   };
 }
 
-/** The agent logs an error only for a bug, so that fails the run. */
+/** Creates a logger that fails the run on any error, because the agent only logs an error for a bug. */
 function createLogger(host: Host, process: Process): Logger {
   const note: Logger["info"] = (msg, fields) => {
     if (process.isAlive) host.note(`${msg}: ${Object.values(fields ?? {}).join(" ")}`);

@@ -1,4 +1,4 @@
-/** The faulty part of a run: events at random times, and operators who may be careless. */
+/** The phase of a run in which faults happen: events at random times, and operators who may be careless. */
 import { EVENTS, type Fault } from "./coverage.ts";
 import { followAdvice, isTrulyGone } from "./follow-advice.ts";
 import type { Condition, Host } from "./host.ts";
@@ -10,14 +10,17 @@ const HOSTS_MAX = 7;
 interface Scene {
   readonly world: World;
   readonly host: Host;
-  /** A random part of the machines, which includes `host`. */
+  /** A random subset of the machines, which includes `host`. */
   readonly some: readonly Host[];
   readonly operators: readonly Operator[];
   /** Runs the repair after a while, and at the end of the faults at the latest. */
   readonly later: (repair: () => unknown) => void;
 }
 
-/** @param spreads Whether it may strike all machines at once. */
+/**
+ * Returns a fault that gives some machines this condition for a while.
+ * @param spreads Whether the fault may hit all machines at once.
+ */
 function suffer(condition: Condition, spreads = false): (scene: Scene) => void {
   return ({ world, host, some, later }) => {
     const few = world.random.chance(300) ? some : [host];
@@ -35,7 +38,10 @@ function reboot(change: (host: Host) => Host): (scene: Scene) => void {
   };
 }
 
-/** It takes the first place that is free. @param spoil Returns the repair. */
+/**
+ * Adds a faulty spare machine, which tries to fill the first vacancy.
+ * @param spoil Breaks the machine, and returns a function that repairs it.
+ */
 function addUnfitHost(world: World, spoil: (host: Host) => () => unknown): void {
   if (world.hosts.length >= HOSTS_MAX) return;
   const host = world.addHost();
@@ -182,7 +188,10 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   },
 };
 
-/** Resolves after `forMs`, when everything is repaired that can be. @param enabled The first one always strikes. */
+/**
+ * Injects faults for `forMs`, and resolves once everything that can be repaired has been repaired.
+ * @param enabled The faults that may happen. The first one always does.
+ */
 export async function injectFaults(world: World, enabled: readonly Fault[], forMs: number): Promise<void> {
   const { random, time } = world;
   const untilMs = time.now + forMs;
@@ -211,12 +220,13 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
   const first = events.find((event) => event === enabled[0]);
   if (first !== undefined) time.after(random.below(forMs / 2), () => strike(first));
   if (events.length > 0) {
-    // Only these clusters can show what the agents do about space, so they do not leave it to chance.
+    // Only clusters with a quota exercise the agents' handling of space, so they always get a fault that uses up space.
     if (world.settings.quotaBytes !== undefined)
       time.after(random.below(forMs / 2), () => strike(random.pick(["burst", "burst", "fragmented"])));
     for (let count = random.between(0, 8); count > 0; count--)
       time.after(random.below(random.pick([3000, forMs, forMs])), () => strike(random.pick(events)));
-    // An attempt is short, so random times would seldom hit it.
+    // A recovery attempt is short, so faults at random times would seldom hit it. Trigger some from its state writes
+    // instead.
     for (const host of world.hosts) {
       host.onStateWritten = ({ attempts, founding }) => {
         if ((attempts.length > 0 || founding !== undefined) && random.chance(150))

@@ -1,4 +1,4 @@
-/** What an operator does who only follows the advice of the command and of the machines' logs. */
+/** Models an operator who does nothing but follow the advice in the command's output and in the machines' logs. */
 import type { SilentMember } from "#agent/rules/silent-members.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import { changeMember, listVoters } from "./etcd/log.ts";
@@ -17,7 +17,7 @@ export function isTrulyGone({ hosts }: World, { id, name, peerUrls }: SilentMemb
   );
 }
 
-/** @returns the next command. */
+/** Returns the command that the operator runs next, given the result of the last one. */
 export function followAdvice(
   { hosts, random }: World,
   command: Command,
@@ -29,11 +29,11 @@ export function followAdvice(
   return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };
 }
 
-/** Follows the messages with which agents exit, and empties one of two disks that run the same member. */
+/** Follows the advice with which agents have exited. If two disks run the same member, it wipes one of them. */
 export function repairMachines({ hosts }: World): void {
   for (const host of hosts) {
     const { rejection, flags, volume } = host;
-    // A recovery has chosen this machine, and no other can take its place.
+    // Repair a machine that a recovery has chosen, because no other machine can replace it.
     if (volume.data?.cluster.first.members.some(({ id }) => id === volume.data?.memberId)) {
       host.repair?.();
       host.repair = undefined;
@@ -62,7 +62,10 @@ export function addMachines(world: World, leader: EtcdMember | undefined): void 
   for (let count = world.hosts.filter(isUsable).length; count < wanted; count++) world.addHost().powerOn();
 }
 
-/** Follows the members' logs about a token that somebody has tampered with, and about two swapped addresses. */
+/**
+ * Follows the advice in the members' logs about a token that somebody has tampered with, and about two swapped
+ * addresses.
+ */
 export async function repairCluster(world: World, operator: Operator, leader: EtcdMember): Promise<void> {
   const { service, attacker, hosts, clusters } = world;
   const { cluster } = leader.data;

@@ -60,7 +60,10 @@ export class Host implements Place {
   backups: Backup[] | undefined;
   backupKeep: Retention;
   isOn = false;
-  /** Set while it has a fault that keeps it from becoming a voter, and that the end of the faults does not repair. */
+  /**
+   * Set while the machine has a fault that keeps it from becoming a voter, and that is not repaired when the faults
+   * end. Calling it repairs the fault.
+   */
   repair: (() => unknown) | undefined;
   pausedUntilMs = 0;
   clockAheadMs = 0;
@@ -123,7 +126,7 @@ export class Host implements Place {
     this.world.hosts = this.world.hosts.filter((each) => each !== this);
   }
 
-  /** Like `damage` and `moveTo`, it leaves the machine switched off. */
+  /** Empties the disk. Like `damage` and `moveTo`, it leaves the machine switched off. */
   wipe(): this {
     this.powerOff().note("gets an empty disk");
     this.volume = new Volume();
@@ -154,7 +157,7 @@ export class Host implements Place {
     if (data !== undefined) this.world.startedIds.add(data.memberId);
   }
 
-  /** Code that continues after its process has crashed changes nothing. */
+  /** Applies a change to the disk, unless the process has already crashed. */
   writeDurably(process: Process, change: () => unknown): void {
     const { attempts, founding } = this.volume.state;
     const permille = attempts.length > 0 || founding !== undefined ? 50 : 15;

@@ -93,7 +93,7 @@ test(
 
 describe("a founder", () => {
   test(
-    "keeps its place at a new address",
+    "keeps its slot at a new address",
     foundingStory(async ({ world, m1, m2, m3, wait }) => {
       m3.powerOff();
       await wait(5);
@@ -106,7 +106,7 @@ describe("a founder", () => {
   );
 
   test(
-    "and a copy of its disk each end up with a place",
+    "and a copy of its disk each end up with a slot",
     foundingStory(async ({ world, m1, m2, m3, wait }) => {
       m2.powerOff();
       m3.powerOff();
@@ -122,7 +122,7 @@ describe("a founder", () => {
   );
 
   test(
-    "that the others cannot reach leaves its place to another machine",
+    "that the others cannot reach leaves its slot to another machine",
     foundingStory(async ({ world, m1, m2, m3, wait }) => {
       m3.powerOff();
       await wait(5);

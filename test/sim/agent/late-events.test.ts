@@ -1,4 +1,4 @@
-/** Stories in which something happens just after an agent has made its decision. */
+/** Scenarios in which something happens just after an agent has made its decision. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { checkHealing } from "./checkers/cluster-heals.ts";
@@ -87,7 +87,7 @@ test(
 );
 
 test(
-  "a founder that moves before it has heard from the leader keeps its place",
+  "a founder that moves before it has heard from the leader keeps its slot",
   foundingStory(async ({ world, m3, becomeHealthy }) => {
     m3.conditions.add("lagging");
     await world.waitFor(() => m3.member !== undefined && world.leaders.length > 0, 60_000);

@@ -31,18 +31,21 @@ export class Network {
     this.#world = world;
   }
 
-  /** @returns a function that removes the firewall. */
+  /** Adds a firewall, and returns a function that removes it. */
   block(firewall: Firewall): () => void {
     this.firewalls.add(firewall);
     return () => void this.firewalls.delete(firewall);
   }
 
-  /** Separates these places from all others. @returns a function that ends the partition. */
+  /** Separates these machines from all others, and returns a function that ends the partition. */
   partition(...side: readonly Place[]): () => void {
     return this.block((from, to) => side.includes(from) !== side.includes(to));
   }
 
-  /** Lets the machine pass its checks, and closes its peer port from its first addition on. @returns a function that opens it. */
+  /**
+   * Lets the machine pass its checks, and then closes its peer port as soon as it is first added to a cluster. Returns
+   * a function that opens the port.
+   */
   closePeerPortOnceAdded(host: Host): () => void {
     let isClosed = false;
     return this.block((_from, to, port) => {

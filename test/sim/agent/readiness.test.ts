@@ -1,4 +1,4 @@
-/** Stories about the answer to "may one more machine stop?". */
+/** Scenarios for the check of whether it is safe to stop one more machine. */
 import { expect, test } from "vitest";
 import { askToStop } from "./checkers/stop-is-safe.ts";
 import type { Host } from "./host.ts";
@@ -9,7 +9,7 @@ async function isSafe(host: Host): Promise<boolean> {
 }
 
 test(
-  "a rolling restart that waits for each machine's yes keeps a quorum, while the service is down",
+  "a rolling restart that waits for each machine to report a safe stop keeps a quorum, while the service is down",
   story(async ({ world, wait }) => {
     world.service.isDown = true;
     for (const host of world.hosts) {

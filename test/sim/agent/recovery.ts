@@ -1,4 +1,6 @@
-/** The truth about one attempt: what the operator has accepted, who took part, and what came of it. */
+/**
+ * The simulator's record of one recovery attempt: what the operator accepted, which disks took part, and how it ended.
+ */
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { RecoveryOrder } from "#agent/rules/recovery-request.ts";
@@ -28,7 +30,10 @@ export interface Recovery {
   readonly excuses: Map<Cluster, Counter>;
 }
 
-/** The disks as the chosen machine could see them. Another recovery may since have thawed one, and given it other data. */
+/**
+ * Returns the frozen disks as the chosen machine could see them. If another recovery has since thawed a disk and given
+ * it other data, its earlier state is used.
+ */
 export function listWitnesses({ order, frozen }: Recovery): readonly FrozenDisk[] {
   return [...frozen].map(([{ state, data, allData }, before]) => {
     const isFrozen = state.attempts.some(({ id }) => id === order.id);

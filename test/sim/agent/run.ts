@@ -1,4 +1,4 @@
-/** Runs one seed: a cluster is founded, meets the faults that the seed draws, and must then heal. */
+/** Runs one seed: founds a cluster, injects the faults that the seed draws, and checks that the cluster heals. */
 import { Random } from "../random.ts";
 import { type Failure, failureOf, type Outcome } from "../run.ts";
 import { checkHealing, findIllness } from "./checkers/cluster-heals.ts";
@@ -7,10 +7,13 @@ import { ACCIDENTS, type AgentState, EVENTS, type Fault } from "./coverage.ts";
 import { injectFaults } from "./faults.ts";
 import { type Settings, World } from "./world.ts";
 
-/** Together, these make one recovery follow another, on both sides of a partition. */
+/** Together, these faults make one recovery follow another, on both sides of a partition. */
 const STORM: readonly Fault[] = ["partition", "secondOperator", "carelessGone", "restore", "from"];
 
-/** @param keptLines How many of the last events to keep as text. */
+/**
+ * Runs the simulation for one seed.
+ * @param keptLines How many of the last events to keep as text.
+ */
 export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome<AgentState>> {
   const random = new Random(seed);
   const hasSignatures = seed % 300 === 100;
@@ -23,7 +26,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome
   const { stackTraceLimit } = Error;
   let failure: Failure | undefined;
   let restTicks = 0;
-  // Most calls to a dead machine end in an error, whose stack only a replay needs.
+  // Most calls to a dead machine end in an error. Skip their stack traces, which only a replay needs.
   if (keptLines === 0) Error.stackTraceLimit = 0;
   try {
     world.note(JSON.stringify(world.settings));

@@ -118,12 +118,12 @@ describe("a recovery", () => {
   );
 
   test(
-    "leaves out the machines that a shrink has retired",
+    "leaves out the machines that a shrink has removed",
     story(
       async ({ world, operator, m2, m3, lose, wait, succeed, becomeHealthy }) => {
         expect(await operator.resize(3)).toBeUndefined();
         await lose(m2, m3);
-        // The retired machines' agents take up to five seconds to restart.
+        // The agents of the removed machines take up to five seconds to restart.
         await wait(3);
         await succeed(OTHERS);
         const { hosts } = await becomeHealthy();
@@ -259,7 +259,7 @@ describe("a healthy cluster", () => {
   );
 
   test(
-    "does not give a running member's place to a copy of its disk from before all members moved",
+    "does not give a running member's slot to a copy of its disk from before all members moved",
     story(async ({ world, m3, wait }, first) => {
       const volume = m3.volume.copy();
       for (const host of world.hosts) {

@@ -1,4 +1,6 @@
-/** Lets a test tell a story in the simulated world. All checkers watch it, as they watch a seed. */
+/**
+ * Lets a test script a scenario in the simulated world. All checkers run during it, just as they do for a random seed.
+ */
 import { must } from "#lib/assert.ts";
 import { Random } from "../random.ts";
 import { findIllness } from "./checkers/cluster-heals.ts";
@@ -50,7 +52,7 @@ export class Script {
 
   readonly wait = (seconds: number): Promise<void> => this.world.time.sleep(seconds * 1000);
 
-  /** Runs the command, which must succeed. @returns its output. */
+  /** Runs the command, which must succeed, and returns its output. */
   readonly succeed = async (command?: Command): Promise<string> => {
     const { error, output } = await this.operator.recover(command);
     if (error !== undefined) throw error;
@@ -111,7 +113,7 @@ export function story(
   }, settings);
 }
 
-/** Like `story`, but it begins before any founder's agent has started. */
+/** Like `scenario`, but it begins before any founder's agent has started. */
 export function foundingStory(
   tell: (script: Script) => Promise<void>,
   settings: Partial<Settings> = { foundingWindowMs: 600_000 },

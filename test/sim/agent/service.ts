@@ -1,4 +1,4 @@
-/** The discovery service: its real rules, behind a front that may lie. */
+/** The discovery service: its real rules, behind a front end that may lie. */
 import type { TokenPort } from "#agent/token/token-reader.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
@@ -33,7 +33,7 @@ const CODES = new Map<number, ErrorCode>([
   [409, "report_stale"],
   [410, "token_retired"],
 ]);
-/** These need no forgery, so they can be told without real signatures. */
+/** These lies need no forged message, so they also work in runs without real signatures. */
 const AUTHENTIC_LIES: readonly Lie[] = [
   "withheld",
   "reopened",
@@ -52,9 +52,9 @@ export class Service {
   /** The whole registry. */
   state: TokenState;
   isDown = false;
-  /** Each answer is one of these. Undefined is the truth. */
+  /** Each response picks one of these at random. Undefined stands for an honest response. */
   lies: readonly (Lie | undefined)[] = [undefined];
-  /** Whether it has neither lied nor lost anything so far. */
+  /** Whether the service has neither lied nor lost anything so far. */
   isFaithful = true;
   readonly possibleLies: readonly Lie[];
   readonly history: TokenState[] = [];
@@ -63,7 +63,9 @@ export class Service {
   readonly #world: World;
   readonly #hostile: HostileService;
   readonly #opened = new Map<string, Verified<Message>>();
-  /** The messages that the hostile front has not seen yet. It is slow, so it only catches up before a lie. */
+  /**
+   * The messages that the hostile front end has not seen yet. It is slow, so it only processes them just before a lie.
+   */
   readonly #unheard: { readonly client: string; readonly envelope: Envelope }[] = [];
   #count = 0;
 

@@ -63,7 +63,9 @@ export class SimulatedDisk implements Disk {
     this.noteCommit();
   }
 
-  /** A commit counts once its agent can act on it: after a write that has succeeded, or after a restart. */
+  /**
+   * Records a recovery's commit. It counts once the agent can act on it: after a successful write, or after a restart.
+   */
   noteCommit(): void {
     const { world } = this.#host;
     const { staged, state } = this.#volume;

@@ -8,7 +8,7 @@ import type { World } from "./world.ts";
 
 describe("quorate leave", () => {
   test(
-    "waits while an earlier place is open, and goes on once it is filled",
+    "waits while an earlier slot is vacant, and continues once it is filled",
     story(async ({ world, operator, wait }, first) => {
       expect(await operator.leave("m3")).toBeUndefined();
       expect(await operator.leave("m1")).toMatchObject({ code: "timeout" });
@@ -22,7 +22,7 @@ describe("quorate leave", () => {
   );
 
   test(
-    "lets only one of two members go that leave at the same time",
+    "removes only one of two members that leave at the same time",
     story(async ({ world }, first) => {
       const errors = await Promise.all(["m2", "m3"].map((name) => new Operator(world, name).leave(name)));
       expect(errors.filter((error) => error === undefined)).toHaveLength(1);
@@ -31,7 +31,7 @@ describe("quorate leave", () => {
   );
 
   test(
-    "removes dead members although places are open, and a live one only if it is forced",
+    "removes dead members although slots are vacant, and a live one only if it is forced",
     story(
       async ({ world, operator, m2, m3, lose }) => {
         await lose(m2, m3);
@@ -47,7 +47,7 @@ describe("quorate leave", () => {
   );
 
   test(
-    "does not take a member for dead that only the operator cannot reach",
+    "does not treat a member as dead if only the operator cannot reach it",
     story(async ({ world, operator, m2 }) => {
       await operator.leave("m3");
       world.network.block((from, to) => from === operator && to === m2);
@@ -129,7 +129,7 @@ describe("a machine with another version of etcd", () => {
   );
 
   test(
-    "takes no founder's place",
+    "takes no founder's slot",
     foundingStory(async ({ world, m3, wait }) => {
       m3.powerOff().version = "3.7.1";
       await wait(5);
@@ -191,7 +191,7 @@ describe("a learner", () => {
   );
 
   test.for([false, true])(
-    "that slowly receives a snapshot keeps its place (closed agent's port: %s)",
+    "that slowly receives a snapshot keeps its slot (closed agent's port: %s)",
     (isClosed) =>
       story(async ({ world, operator, wait }, first) => {
         await operator.leave("m3");

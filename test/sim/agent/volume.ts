@@ -10,10 +10,10 @@ export class Volume {
   staged: Data | undefined;
   nonce: string | undefined;
   readonly memory: ReportMemory = reportMemory("");
-  /** Whether it is a copy, or has one. */
+  /** Whether this volume is a copy, or has been copied. */
   hasTwin = false;
 
-  /** The current data comes first. */
+  /** All data on the volume, with the current data first. */
   get allData(): readonly Data[] {
     return this.data === undefined ? this.aside : [this.data, ...this.aside];
   }

@@ -46,7 +46,8 @@ export interface Settings {
 }
 
 export class World {
-  // A tick that is requested from a promise's callback follows all other callbacks, and needs no system call.
+  // `process.nextTick`, called from a promise's callback, runs after all other promise callbacks and needs no system
+  // call.
   readonly time = new VirtualTime(() => new Promise((resolve) => process.nextTick(resolve)));
   readonly faults = new EventCounts(AGENT_FAULTS);
   readonly states = new EventCounts(AGENT_STATES);
@@ -57,9 +58,9 @@ export class World {
   readonly network = new Network(this);
   readonly attacker = new Attacker(this);
   hosts: readonly Host[] = [];
-  /** In the order of their founding or commit. */
+  /** Every cluster so far, in the order in which they were founded or committed by a recovery. */
   readonly clusters: Cluster[] = [];
-  /** By the attempt's ID. */
+  /** Every recovery attempt, by its ID. */
   readonly recoveries = new Map<string, Recovery>();
   readonly bucket: Backup[] = [];
   /** The last entry of every backup that was ever stored, by its name. */
@@ -71,7 +72,7 @@ export class World {
   size: number;
   sizeMax: number;
   writes = 0;
-  /** The faults that may strike now. */
+  /** The faults that may be injected now. */
   enabled: ReadonlySet<Fault> = new Set();
   readonly #end = Promise.withResolvers<void>();
   #ids = 0x100;
@@ -99,7 +100,10 @@ export class World {
     );
   }
 
-  /** Creates the token and its founders, and runs the script beside them. @throws the first violation. */
+  /**
+   * Creates the token and its founders, and runs the script alongside them.
+   * @throws the first violation.
+   */
   async run(script: () => Promise<void>): Promise<void> {
     const { now } = Date;
     const { size, foundingWindowMs } = this.settings;
@@ -122,7 +126,7 @@ export class World {
     }
   }
 
-  /** The machine is still switched off. */
+  /** Adds a machine, which is still switched off. */
   addHost(): Host {
     const host = new Host(this, `m${++this.#names}`);
     this.hosts = [...this.hosts, host];
@@ -136,12 +140,12 @@ export class World {
     );
   }
 
-  /** Whether a recovery has committed that names this cluster. */
+  /** Whether a committed recovery has replaced this cluster. */
   isReplaced({ id }: Cluster): boolean {
     return this.clusters.some(({ recovery }) => isReplaced(recovery?.lineage, id));
   }
 
-  /** @returns whether the condition came true in time. */
+  /** Waits up to `limitMs` for the condition, and returns whether it came true. */
   async waitFor(condition: () => boolean, limitMs: number): Promise<boolean> {
     for (const untilMs = this.time.now + limitMs; !condition(); await this.time.sleep(TICK_MS))
       if (this.time.now >= untilMs) return false;
@@ -168,7 +172,7 @@ export class World {
     this.trace.event(this.time.now, 0, text.length, 0, () => text);
   }
 
-  /** It does not throw, because the code under test could catch that. */
+  /** Fails the run unless `holds` is true. It does not throw, because the code under test could catch the exception. */
   check(holds: boolean, checker: string, message: string): void {
     if (!holds) this.fail(new Violation(checker, message));
   }
@@ -184,7 +188,7 @@ export class World {
     this.note(state);
   }
 
-  /** Ends a run about which nothing more can be promised. */
+  /** Ends the run early, in a state for which the agents make no guarantees. */
   abandon(state: AgentState): void {
     this.reach(state);
     this.#end.resolve();

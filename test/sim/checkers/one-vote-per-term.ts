@@ -1,4 +1,7 @@
-/** A vote that was stored is never replaced by another of its term, nor is a term by an earlier one (paper, 5.2). */
+/**
+ * A stored vote is never replaced by another vote in the same term, and a stored term is never replaced by an earlier
+ * term (paper, 5.2).
+ */
 import type { HardState } from "#raft/message.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";

@@ -49,7 +49,10 @@ export class AuthClients {
     else proposeAs(node, ROOT, step.type, step.request, onOutcome);
   }
 
-  /** @throws Violation */
+  /**
+   * Checks the recorded grants and denials against the log.
+   * @throws Violation
+   */
   judge(log: Log): void {
     const wrong = checkGrants(log, this.grants, this.denials);
     if (wrong !== undefined) throw new Violation("permissions", wrong);

@@ -19,7 +19,7 @@ import type { Random } from "../random.ts";
 
 /** The unit of atomic writes. */
 const SECTOR_BYTES = 512;
-/** Preallocated with zeros. */
+/** Space that is preallocated with zeros. */
 const ALLOCATED_BYTES = 4096;
 /** Segments are small, so that there are many. */
 const SEGMENT_BYTES = 2000;
@@ -30,7 +30,7 @@ interface Segment {
   bytes: Uint8Array;
   /** The content that is sure to survive a power loss. */
   durable: Uint8Array;
-  /** Written so far, and synced so far. */
+  /** How many bytes have been written so far, and how many have been synced. */
   length: number;
   synced: number;
 }
@@ -54,7 +54,7 @@ export class NodeDisk {
   /** Received databases that are not installed yet, by snapshot index. */
   readonly received: Map<number, MemoryBackend> = new Map();
 
-  /** @param folder Where files are made when the member recovers. */
+  /** @param folder The folder in which the files are created when the member recovers. */
   constructor(folder: string, metadata: Metadata) {
     this.#folder = folder;
     this.#metadata = metadata;
@@ -86,7 +86,10 @@ export class NodeDisk {
     this.sync();
   }
 
-  /** Like the node's `WriteQueue`, it leaves out a local snapshot that a received one has overtaken. */
+  /**
+   * Marks a snapshot in the log. Like the node's `WriteQueue`, it skips a local snapshot that a received snapshot has
+   * overtaken.
+   */
   mark(mark: SnapshotMark): void {
     if (mark.index < this.#markedIndex) return;
     this.#markedIndex = mark.index;

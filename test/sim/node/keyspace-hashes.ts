@@ -10,7 +10,11 @@ export class KeyspaceHashes {
   /** How far each machine was when it was last hashed. Most turns change nothing. */
   readonly #progress = new WeakMap<V3Machine, string>();
 
-  /** @returns whether there was an earlier hash to compare with. @throws Violation */
+  /**
+   * Compares a machine's hash with the first one that was seen at the same revisions. Returns whether there was such an
+   * earlier hash.
+   * @throws Violation
+   */
   observe(member: string, machine: V3Machine): boolean {
     const { revision, compactRevision, compactedCount, keyCount } = machine.kv;
     const revisions = `revision ${revision}, compacted at ${compactRevision}`;

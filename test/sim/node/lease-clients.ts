@@ -8,11 +8,11 @@ import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
 
 export const LEASED = "lease/";
-/** The chance per tick, in permille. */
+/** The chance per tick, in permille, that a client requests a lease. */
 const LEASES = 30;
-/** The same chance for eager and for lazy clients. */
+/** The chance per tick, in permille, of a renewal: for eager clients, and for lazy ones. */
 const RENEWALS = [300, 40];
-/** The limit per lease. */
+/** The most renewals of one lease. */
 const RENEWALS_MAX = 12;
 
 interface HeldLease {

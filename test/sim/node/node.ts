@@ -55,7 +55,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   readonly member: Member;
   readonly disk: NodeDisk;
   isUp = false;
-  /** It left the cluster, and was switched off. */
+  /** Whether the node has left the cluster and been switched off. */
   isRetired = false;
   frozenUntil = 0;
   clockPausedUntil = 0;
@@ -78,7 +78,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   #gathering: { readonly pieces: Iterator<Uint8Array>; readonly made: Uint8Array[] } | undefined;
   readonly #later: Due<() => void>[] = [];
   readonly #waiting = new Map<number, (outcome: Outcome) => void>();
-  /** Members it holds connections to, and others that it answers. */
+  /** The members that this node has connections to, and other senders that it responds to. */
   readonly #peers = new Set<NodeId>();
   readonly #removedPeers = new Set<NodeId>();
   #snapshotsInFlight = 0;
@@ -109,7 +109,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     return (this.#world.now - this.#startedAt) * UNIT_MS;
   }
 
-  /** Requests that nobody has answered yet. */
+  /** The number of requests that have no response yet. */
   get unanswered(): number {
     return this.#waiting.size;
   }
@@ -200,7 +200,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     });
   }
 
-  /** Another member says that this one was removed. */
+  /** Called when another member rejects this node because it has been removed. */
   refused(): void {
     if (this.isUp && this.#stopAt === Infinity) this.#stopAt = this.#world.now + REMOVAL_UNITS;
   }
@@ -209,7 +209,10 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     return this.#removedPeers.has(id);
   }
 
-  /** @param submit Submits the request and returns its ticket. */
+  /**
+   * Sends a request to the replica, and calls `onOutcome` with the result.
+   * @param submit Submits the request and returns its ticket.
+   */
   request(submit: (replica: Replica) => number, onOutcome: (outcome: Outcome) => void): void {
     this.#input(() => this.#waiting.set(submit(this.replica), onOutcome));
   }
@@ -401,7 +404,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     }
   }
 
-  /** Gathers a few pieces at a time, while the tree keeps changing. */
+  /** Gathers a few more pieces of a snapshot, while the tree keeps changing. */
   #gather(): void {
     const gathering = this.#gathering;
     const world = this.#world;

@@ -6,7 +6,10 @@ import { failureOf, type Outcome } from "../run.ts";
 import type { NodeState } from "./coverage.ts";
 import { NodeWorld } from "./world.ts";
 
-/** @param keptLines How many of the last events to keep as text. */
+/**
+ * Simulates whole nodes for one seed.
+ * @param keptLines How many of the last events to keep as text.
+ */
 export function runNodeSeed(seed: number, keptLines = 0): Outcome<NodeState> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
   const world = new NodeWorld(seed, keptLines, folder);

@@ -10,7 +10,7 @@ import { Violation } from "../checkers/checker.ts";
 /** Entries between comparisons, because serializing a tree is slow. */
 const COMPARED_EVERY = 24;
 
-/** Characters on each side of the first difference. */
+/** How many characters an error shows on each side of the first difference. */
 const SHOWN = 300;
 
 /** The state of the first member to reach each index. */

@@ -31,7 +31,7 @@ import type { SimNode } from "./node.ts";
 import { proposeAs } from "./propose-as.ts";
 
 const WATCHED = ["", ...FOLDERS, LEASED];
-/** The chance per tick, in permille. */
+/** The chance per tick, in permille, that a watcher moves to another node. */
 const MOVES = 40;
 const GUESTS = 200;
 
@@ -59,7 +59,7 @@ export class V3Clients {
     at: undefined,
   }));
   readonly #leaseClients: LeaseClients;
-  /** Undefined: auth stays off. */
+  /** Undefined if auth stays off in this run. */
   readonly #authClients: AuthClients | undefined;
   readonly #seen = new Map<string, number>();
   #clock = 0;
@@ -118,7 +118,10 @@ export class V3Clients {
     return runToEnd(replica.v3.lessor.list()).length === 0;
   }
 
-  /** @throws Violation */
+  /**
+   * Checks the clients' histories at the end of a run.
+   * @throws Violation
+   */
   judge(group: readonly SimNode[]): void {
     const lastRevision = this.#lastRevision;
     const hashes = new Set(

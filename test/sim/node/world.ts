@@ -79,7 +79,10 @@ export class NodeWorld implements NodeEnvironment {
     this.faults = new Faults(this, this.nodes, this.#network, NODE_CRASH_POINTS);
   }
 
-  /** @throws Violation, or InvariantError from the core itself. */
+  /**
+   * Runs the phase with faults.
+   * @throws Violation, or InvariantError from the core itself.
+   */
   runWithFaults(): void {
     const end = this.scenario.ticks * TICK;
     while (this.now < end) {
@@ -91,7 +94,10 @@ export class NodeWorld implements NodeEnvironment {
     }
   }
 
-  /** Runs without faults until all members converge, then checks the history. @returns The ticks taken. */
+  /**
+   * Runs without faults until all members converge, then checks the history. Returns the number of ticks that this
+   * took.
+   */
   settle(): number {
     this.#isFaulty = false;
     for (const node of this.nodes) if (node.isRetired) node.plannedCrash = undefined;

@@ -93,7 +93,7 @@ export class Clients {
     }
   }
 
-  /** @returns undefined if the member must read the token again. */
+  /** Waits for the other members. Returns undefined if the member must read the token again. */
   async #awaitOthers(
     token: Token,
     members: Member[],

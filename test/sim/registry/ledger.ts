@@ -100,7 +100,10 @@ export class Ledger {
     this.#failed.add(from);
   }
 
-  /** @param floor The token's reported index when the read began. */
+  /**
+   * Checks the result of a read.
+   * @param floor The token's reported index when the read began.
+   */
   read(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
     if (found.type === "unknown") return;
     const mayBeCached = hadOutage && found.type === "live" && isSealed(found.cluster);

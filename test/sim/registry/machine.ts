@@ -15,7 +15,7 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type MemoryEtcd, writesOf } from "./memory-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** The course of one call. Without fields, the call succeeds. */
+/** What happens to one call. If no field is set, the call succeeds. */
 export interface CallPlan {
   /** When etcd applies the request, even if the call has failed by then. */
   readonly arrivesMs?: number | "never";
@@ -90,7 +90,7 @@ export class Machine implements Keyspace, Timers {
     }
   }
 
-  /** Affects only the current watch. */
+  /** Makes the current watch go silent or break. Later watches are not affected. */
   failWatch(state: "silent" | "broken"): void {
     this.#watch.state = state;
     this.#watch.wake();

@@ -8,7 +8,10 @@ import { FAULTY_MS, type RegistryState, RegistryWorld } from "./world.ts";
 /** Longer than any pause, cut or late commit, plus the probes that notice them. */
 const CALM_MS = 16_000;
 
-/** @param keptLines How many of the last events to keep as text. */
+/**
+ * Simulates the shared registry for one seed.
+ * @param keptLines How many of the last events to keep as text.
+ */
 export async function runRegistrySeed(seed: number, keptLines = 0): Promise<Outcome<RegistryState>> {
   const world = new RegistryWorld(seed, keptLines);
   const { time, trace, faults, states } = world;

@@ -15,7 +15,7 @@ export class VirtualTime {
     this.#settle = settle;
   }
 
-  /** @returns a function that cancels the call. */
+  /** Schedules a call, and returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const event: { readonly at: number; run: (() => void) | undefined } = { at: this.now + ms, run };
     this.#events.splice(this.#events.findLastIndex(({ at }) => at <= event.at) + 1, 0, event);

@@ -40,7 +40,7 @@ export class RegistryWorld extends Deployment {
   readonly faults: EventCounts<Fault> = new EventCounts(REGISTRY_FAULTS);
   readonly states = new EventCounts(REGISTRY_STATES);
   readonly frontEnds: FrontEnd[] = [];
-  /** Per thousand calls or ticks. Each run omits about half of the faults. */
+  /** How often each fault happens, per thousand calls or ticks. Each run omits about half of the faults. */
   readonly #rates: ReadonlyMap<Fault, number>;
 
   constructor(seed: number, keptLines: number) {
@@ -86,7 +86,9 @@ export class RegistryWorld extends Deployment {
     }
   }
 
-  /** Sends a request to any front end. @returns the error code if it fails, or `died`. */
+  /**
+   * Sends a request to a random front end. If it fails, returns the error code, or `died` if the front end has died.
+   */
   async ask<T extends object>(
     what: string,
     request: (frontEnd: FrontEnd) => Promise<T>,

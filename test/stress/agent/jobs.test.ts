@@ -123,7 +123,7 @@ test("an abort ends a job that waits for a bucket", async () => {
 });
 
 test("a job dies with its agent", async () => {
-  // The trickle keeps the job's own timeouts from ending it.
+  // The bucket trickles its response, so that the job's own timeouts do not end the job.
   const bucket = await startBucket((_request, response) => {
     const timer = setInterval(() => response.write(" "), 100);
     response.once("close", () => clearInterval(timer));

@@ -1,4 +1,4 @@
-/** `quorate discover` as a process, against a real service in this one. */
+/** Runs `quorate discover` as a child process, against a real service in the test's own process. */
 import { type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -8,7 +8,10 @@ import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
 const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcdef";
 
-/** Runs `quorate new` against a service that answers like this; `asked` is what it was asked. */
+/**
+ * Runs `quorate new` against a fake service that responds with `answer`. In the result, `asked` records what the
+ * service received.
+ */
 async function against(
   answer: (request: IncomingMessage, response: ServerResponse) => void,
   ...args: readonly string[]

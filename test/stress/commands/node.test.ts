@@ -36,7 +36,7 @@ interface Node {
   readonly clientUrl: string;
   readonly flags: readonly string[];
   readonly lines: readonly Line[];
-  /** Resolves when a line has this message, now or later. */
+  /** Resolves with the log line that has this message, whether it has already been written or comes later. */
   says(msg: string): Promise<Line>;
   /** Resolves with the exit code, or the signal that ended it. */
   readonly ends: Promise<number | NodeJS.Signals>;
@@ -185,7 +185,7 @@ describe("a member", () => {
 
 test("a member that fails to create its WAL keeps its registration, and can start again", async () => {
   const discovery = `--discovery=${(await startTokenService(1)).tokenUrl}`;
-  // A disk mounted there would have this folder.
+  // A disk that is mounted as the WAL folder would have a lost+found folder.
   mkdirSync(join(folder, "wal/lost+found"), { recursive: true });
   const node = await start([discovery, `--wal-dir=${join(folder, "wal")}`]);
   expect(await node.ends).toBe(1);

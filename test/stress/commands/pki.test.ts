@@ -1,4 +1,4 @@
-/** `quorate pki` as a person types it: what is printed, what is rejected. */
+/** Runs `quorate pki` as a user does, and checks what it prints and what it rejects. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

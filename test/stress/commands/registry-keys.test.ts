@@ -22,7 +22,7 @@ const readKeys = (data: string) =>
     mode: statSync(join(data, path)).mode & 0o777,
   }));
 
-/** Starts a public service, creates a token, and stops the service. @returns its log. */
+/** Starts a public service, creates a token, stops the service, and returns its log. */
 async function serveOnce(data: string, ...more: string[]): Promise<string> {
   const flags = [
     "--public=discovery.example.com",
@@ -53,7 +53,7 @@ async function backUp(...store: string[]) {
   return { backup, keys: readKeys(data) };
 }
 
-test("a backup in the registry's place restores the keys once, also over those of a first start", async () => {
+test("a backup that replaces the registry's file restores the keys once, also over those of a first start", async () => {
   const { backup, keys } = await backUp();
   const data = temporaryFolder();
   await serveOnce(data);

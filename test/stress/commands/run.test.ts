@@ -1,4 +1,4 @@
-/** One clear line for what went wrong, and the exit code; a stack trace only for a bug of ours. */
+/** A command that fails prints one clear line and sets the exit code. Only a bug in quorate prints a stack trace. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { COMMANDS } from "#cli/run.ts";
@@ -47,7 +47,8 @@ test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
   },
 );
 
-// The tools of ctl and pki have their flags each: ctl.test.ts, pki.test.ts. docs and completion have no flags.
+// The subcommands of ctl and pki each have their own flags: see ctl.test.ts and pki.test.ts. docs and completion have
+// no flags.
 test.each([
   ...Object.keys(COMMANDS).filter(
     (name) => !["ctl", "pki", "registry", "token", "docs", "completion"].includes(name),
@@ -59,15 +60,15 @@ test.each([
   expect(help).toMatchObject({ code: 0, stderr: "" });
   expect(help.stdout).toMatch(new RegExp(`^quorate ${name}: .*\\n\\nUsage: quorate ${name} `));
   expect(help.stdout).toMatch(/\n {2}--\S+/);
-  // A node rejects in etcd's words: node.test.ts.
+  // The node rejects an unknown flag with etcd's message: see node.test.ts.
   if (name === "node") return;
   const words = name.split(" ");
   const unknown = await runHere([...words, "--no-such-flag"]);
   expect(unknown).toMatchObject({ code: 2, stdout: "" });
   expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
-  // It is asked about whatever stands there: test/tools/doctor/subject.test.ts.
+  // Doctor takes any argument as something to diagnose: see test/tools/doctor/subject.test.ts.
   if (name === "doctor") return;
-  // One is the file that it writes.
+  // Backup takes one argument, the file to write, so only a second one is unexpected.
   if (name === "backup") words.push("copy.db");
   const argument = await runHere([...words, "argument"]);
   expect(argument.stderr).toBe(

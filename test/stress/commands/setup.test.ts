@@ -10,7 +10,7 @@ const NEW = "24.10.0";
 const BUILT = "dist/index.d.ts";
 const LINK = "node_modules/.bin/node";
 
-/** Code for the imitations of npm and micromamba. The file `stopped` shows that the signal has ended the program. */
+/** Code that makes the fake npm or micromamba hang. The file `stopped` shows that the signal has ended the program. */
 const HANG = `process.on("SIGTERM", () => { fs.writeFileSync("stopped", ""); process.exit(1); });
   console.error("hanging"); setTimeout(() => {}, 60_000);`;
 

@@ -9,7 +9,7 @@ import { WebSocket } from "ws";
 import { ROOT } from "#test/cli/support/command.ts";
 import { freePort } from "#test/support/ports.ts";
 
-/** Installs the built program in a new folder, and starts it there. @returns The folder of the installation. */
+/** Installs the built program in a new folder and starts it there. Returns the folder of the installation. */
 async function startInstalled(args: readonly string[], line = "ready to serve"): Promise<string> {
   const cwd = mkdtempSync(join(tmpdir(), "quorate-upgrade-"));
   const installed = join(cwd, "quorate");

@@ -68,7 +68,7 @@ test("100 clusters of 3 to 7 members form concurrently, and extra nodes become p
   expect(harness.discovery.waiting).toBe(0);
 });
 
-/** `size` members and one too many, at once. */
+/** Starts `size` members and one extra member at once. */
 async function join(url: string, size: number): Promise<ReturnType<typeof agreement>> {
   return agreement(
     await Promise.all(Array.from({ length: size + 1 }, (_unused, n) => discover(member(url, n + 1)))),
@@ -88,7 +88,7 @@ test("members that register one after another form a cluster, despite long poll 
   const joined: Promise<EtcdOutcome>[] = [];
   for (let n = 1; n <= 3; n++) {
     joined.push(discover(member(url, n)));
-    // The polls end quietly and are asked again many times meanwhile.
+    // Meanwhile, the long polls time out and are repeated many times.
     await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(n);
   }
   expect(agreement(await Promise.all(joined))).toMatchObject({ members: 3, exits: [] });
@@ -143,7 +143,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
   );
   const others = await Promise.all([discover(member(url, 2)), discover(member(url, 3))]);
   expect(agreement([await first, ...others])).toMatchObject({ members: 3, exits: [] });
-  // A member whose disk was wiped comes again: after the seal that is rejected.
+  // A member whose disk was wiped registers again. That is rejected, because the token is complete.
   expect(await exit(member(url, 2))).toBe("discovery: found duplicate id");
 });
 
@@ -159,7 +159,8 @@ test("if a member is deleted before the token is complete, the others reread it 
   expect((await harness.app.request(`${pathname}/${id}`, { method: "DELETE" })).status).toBe(200);
   const rest = await Promise.all([second, discover(member(url, 3)), discover(member(url, 4))]);
   expect(agreement(rest)).toMatchObject({ members: 3, exits: [] });
-  // It finds itself missing from the cluster, or the cluster full, whichever it looks at first.
+  // The deleted member finds either that it is missing from the cluster or that the cluster is full, depending on which
+  // it checks first.
   expect((await doomed).type).not.toBe("member");
 });
 

@@ -15,6 +15,6 @@ test("the DNS cache stays bounded under queries for 100,000 unknown names", asyn
   for (let i = 0; i < 100_000; i++) {
     await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), "udp");
   }
-  // 8192 places are for names that do not exist, with some 130 bytes each.
+  // The cache has 8192 slots for names that do not exist, and each takes about 130 bytes.
   expect(responder.stats.bytes).toBeLessThan(8192 * 150);
 });

@@ -6,7 +6,7 @@ import { numbered, save } from "#test/discovery/support/numbered.ts";
 import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 
 describe("the SQLite token index", () => {
-  /** A registry that grows by tokens, and what the file's index knows of them. */
+  /** Opens a registry with helpers that add tokens, look them up, and read how far the file's index has come. */
   async function growing(path: string) {
     let store = await openSqliteStore(path);
     let made = 0;
@@ -44,7 +44,7 @@ describe("the SQLite token index", () => {
     };
   }
 
-  // 65,536 fill a generation, which is entered during the next 32,768.
+  // 65,536 tokens fill a generation, which is then written to the index during the next 32,768 creations.
   test("is built during later creations, and tokens can be found throughout", async () => {
     const registry = await growing(join(temporaryFolder(), "registry.db"));
     for (const count of [65_000, 1000, 15_000, 20_000, 30_000]) {
@@ -70,7 +70,7 @@ describe("the SQLite token index", () => {
     }
     expect(states[0]).toEqual([0, 0]);
     expect(states.at(-1)?.[0]).toBeGreaterThan(70_000);
-    // Node n was created at n + 1.
+    // Token number n was created at index n + 1.
     expect(states.at(-1)?.[1]).toBeGreaterThanOrEqual((states.at(-1)?.[0] ?? 0) - 1);
     await registry.close();
   });

@@ -115,7 +115,8 @@ test("a client network has one rate limit across all threads", async () => {
     whole += answers.filter((answer) => !isTruncated(answer)).length;
   }
   const seconds = Math.ceil((Date.now() - startedAt) / 1000);
-  // One more for each thread that counts in the same instant as another.
+  // The upper bound has some slack, because threads that count at the same instant can each let one more answer
+  // through.
   expect(whole).toBeGreaterThanOrEqual(10);
   expect(whole).toBeLessThanOrEqual(10 + seconds * 10 + 10);
   expect(dns.stats).toMatchObject({ udpQueries: 10 * CLIENTS, rateLimited: 10 * CLIENTS - whole });

@@ -1,4 +1,7 @@
-/** Fuzzes the messages at the agent's port. A damaged one is rejected, or else can be stored, read again and shown. */
+/**
+ * Fuzzes the messages at the agent's port. A damaged message must either be rejected, or be safe to store, read back
+ * and show.
+ */
 import { strictEqual } from "node:assert";
 import * as v from "valibot";
 import { AGENT_STATE, GREETING, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/api/schemas.ts";

@@ -1,5 +1,6 @@
 /**
- * Anything at all over HTTP: no crash, never a 5xx, etcd's JSON on every error below a token, and nothing that grows.
+ * Sends arbitrary input over HTTP. The service must not crash, respond with 5xx or leak anything, and every error below
+ * a token must be etcd's JSON.
  * A failure prints its seed and the smallest input; `fc.assert(…, { seed, path })` replays it.
  */
 import { setImmediate } from "node:timers/promises";
@@ -13,13 +14,18 @@ import { byStore } from "#test/support/test-store.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = byStore({ sqlite: 2000, etcd: 200 });
-/** The limit is for one input, so it names an input that hangs and lets a slow machine finish. */
+/**
+ * The time limit applies to each input, so that a failure names the input that hangs and a slow machine can still
+ * finish.
+ */
 const INPUT_MS_MAX = 60_000;
 
 const HEX = "0123456789abcdef".split("");
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS", "PATCH", "PROPFIND"] as const;
 
-/** Pieces that mean something to the service, so that deep paths are reached, beside pieces that mean nothing. */
+/**
+ * Generates path segments. Some mean something to the service, so that deep paths are reached, and others are nonsense.
+ */
 function segments(token: string): fc.Arbitrary<string> {
   return fc.oneof(
     {
@@ -120,7 +126,8 @@ async function problemOf(response: Response, method: string, wait: boolean): Pro
   if (status >= 500 || status === 429) return `status ${status}: ${answer}`;
   const isKey = response.headers.has("x-etcd-index");
   if (!isKey || method === "HEAD" || status === 204) return undefined;
-  // Below a token: a quiet poll, the status, or JSON with a node or an error; never an empty object.
+  // Below a token, a response is a long poll that timed out, the status, or JSON with a node or an error. It is never
+  // an empty object.
   if (answer === "") return status === 200 && wait ? undefined : `an empty ${status}`;
   const json = JSON.parse(answer) as V2Answer;
   if (status < 300)
@@ -172,7 +179,7 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
   expect([discovery.waiting, polls.size]).toEqual([0, 0]);
 });
 
-/** Bytes that nearly are HTTP. */
+/** Bytes that are almost valid HTTP. */
 const nearlyHttp = fc
   .record({
     line: fc.oneof(
@@ -260,7 +267,7 @@ function nearlyFrames(path: string): fc.Arbitrary<Buffer[]> {
     fc.constant(frame(FRAME.settings, FLAG.acknowledge, 0)),
     bytes(30).map((of) => Buffer.from(of)),
   );
-  // Without these first, the connection ends before anything else is looked at.
+  // Most runs begin with SETTINGS, because otherwise the connection ends before any other frame is read.
   const settings = fc.constantFrom(frame(FRAME.settings, 0, 0), frame(FRAME.settings, 0, 0), Buffer.alloc(0));
   return fc
     .tuple(settings, fc.array(piece, { maxLength: 20 }))
@@ -288,7 +295,7 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
     }),
     { numRuns: RUNS, timeout: INPUT_MS_MAX },
   );
-  // Some of them were requests.
+  // Check that some of the inputs were valid requests.
   expect(harness.discovery.index).toBeGreaterThan(10);
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(0);

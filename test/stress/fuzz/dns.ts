@@ -15,7 +15,7 @@ import { domainOf } from "#test/discovery/support/token-label.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const LARGE_TOKEN = "a".repeat(32);
-/** Its SRV records fit in no message. */
+/** A token whose SRV records are too large for any message. */
 const OVERSIZED_TOKEN = "b".repeat(32);
 const RUNS_PER_KIND = 3000;
 
@@ -61,7 +61,7 @@ const mutated = fc
     for (const [at, value] of changes) if (at < bytes.length) bytes[at] = value;
     return bytes;
   });
-/** A plausible header before noise gets further than noise alone. */
+/** Random bytes after a plausible header, which get further into the parser than random bytes alone. */
 const headed = fc
   .tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 0, max: 3 }), fc.uint8Array({ maxLength: 300 }))
   .map(([questions, additional, tail]) =>

@@ -92,7 +92,7 @@ const validStreams = fc
     }),
   );
 
-/** @returns the number of frames sent. */
+/** Runs one round, and returns the number of frames sent. */
 export async function fuzzHttp2(seed: number): Promise<number> {
   let sent = 0;
   let openResponses = 0;

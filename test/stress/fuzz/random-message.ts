@@ -13,7 +13,7 @@ export function descriptorOf(name = ""): MessageDescriptor {
   return must(MESSAGES[name], () => `unknown message type ${name}`);
 }
 
-/** @returns The fields for `descriptor.encode`. */
+/** Returns random fields for `descriptor.encode`. */
 export function randomFields(
   random: Random,
   descriptor: MessageDescriptor,

@@ -1,6 +1,7 @@
 /**
- * Fuzzes the body of `POST /TOKEN?signed`. A damaged envelope is rejected or means the same. Anybody can create a key, so
- * a damaged message is also tried as if it were signed: it is rejected, or else leaves a token that can be stored and shown.
+ * Fuzzes the body of `POST /TOKEN?signed`. A damaged envelope must be rejected, unless it still means the same. Anybody
+ * can create a key, so a damaged message is also tried as if it were signed: it must be rejected, or else leave a token
+ * that can be stored and shown.
  */
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert";
 import { clusterRecords } from "#discovery/dns/cluster-records.ts";

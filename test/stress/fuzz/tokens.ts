@@ -147,7 +147,7 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   ]);
   const value = memberValue(random, peerUrl);
   const size = String(random.below(4));
-  // A canceled call makes the service record a lost answer.
+  // A canceled call makes the service record that its response was lost.
   const call = {
     remoteAddress: `192.0.2.${random.below(2)}:1`,
     lane: ownLane,

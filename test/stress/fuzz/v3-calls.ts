@@ -93,7 +93,7 @@ async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<vo
     });
     if (api.methods.get(path)?.type === "unary" && !BLOCKING.test(path)) await done;
     else if (open.push(call) > OPEN_CALLS_MAX) open.shift()?.cancel();
-    // An alarm that stayed would reject most of the remaining calls.
+    // If an alarm stayed raised, the member would reject most of the remaining calls.
     if (random.chance(100)) await disarmAlarms(node);
   }
   for (const call of open) call.cancel();

@@ -1,6 +1,6 @@
 /**
- * The stepped work on a member's files. Threads are switched off, as they are after an upgrade, and so are child
- * processes, so that every operation happens where `folderStorage` sees it.
+ * Crashes the multi-step operations on a member's files at every step. Threads are switched off, as they are after an
+ * upgrade, and so are child processes, so that every operation happens where `folderStorage` sees it.
  */
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -249,8 +249,9 @@ test("an exported snapshot is complete as soon as it has its name", async () => 
 });
 
 /**
- * Creates a data directory in steps. It must hold all the data, or else be seen not to be a member's.
- * @returns what a member shows that starts from the finished directory.
+ * Creates a data directory, and crashes at every step. The directory must then either hold all the data, or be
+ * recognisably unfinished.
+ * @returns the state of a member that starts from the finished directory.
  */
 async function crashCreating(
   expected: V3State,
@@ -263,7 +264,7 @@ async function crashCreating(
       if (!hasMemberData({ dataDir: copy, walDir: "" })) return "unfinished";
     } catch (error) {
       if (!hasCode(error, "log_gone")) throw error;
-      // The error's advice for this case.
+      // Follow the advice in the error message.
       rmSync(join(copy, "member"), { recursive: true });
       await create(copy);
     }

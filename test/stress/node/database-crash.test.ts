@@ -1,4 +1,4 @@
-/** A process that is killed at any moment, and disks that do not do what they should. */
+/** Tests the database against a process that is killed at any moment, and against damaged files. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:fs";
@@ -18,7 +18,10 @@ const KILLS = 6;
 const open = (folder: string): Promise<SqliteBackend> =>
   openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
 
-/** Kills the program after it has printed `lines` lines that start with `durable`. @returns its last values. */
+/**
+ * Kills the program after it has printed `lines` lines that start with `durable`, and returns the last values that it
+ * printed.
+ */
 async function killedAfter(folder: string, lines: number): Promise<{ opened: number; durable: number }> {
   const child = spawn(process.execPath, [PROGRAM, folder], { stdio: ["ignore", "pipe", "inherit"] });
   const ended = once(child, "exit");
@@ -48,7 +51,7 @@ test("after SIGKILL, durable writes survive and no transaction is partial", asyn
   }
 });
 
-/** Everything that was written and not moved into the file, as a crash leaves it. */
+/** Returns a folder as a crash leaves it, with all writes still in SQLite's log and not yet in the database file. */
 async function crashed(): Promise<{ readonly folder: string; readonly log: string }> {
   const folder = snapFolder();
   // The program stops before its first defragmentation, which would empty the log.

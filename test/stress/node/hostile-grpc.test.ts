@@ -56,7 +56,7 @@ async function expectServed({ port }: Serving): Promise<void> {
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
 }
 
-/** Notes how many calls have begun. */
+/** Starts a server that records the calls that have begun. */
 async function servingCounted(streamsMax = 2 ** 32 - 1): Promise<Serving & { readonly begun: Call[] }> {
   const begun: Call[] = [];
   const limits = { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: streamsMax };
@@ -199,7 +199,7 @@ test("a flood of pings is stopped as grpc-go stops it", async () => {
   expect(client.of("ping")).toHaveLength(3);
 });
 
-/** A server whose answers are a mebibyte each. */
+/** Starts a server whose responses are a mebibyte each. */
 async function servingLarge(): Promise<Serving & { readonly begun: () => number }> {
   let begun = 0;
   const large = new Uint8Array(MEBIBYTE);

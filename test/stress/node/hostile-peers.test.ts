@@ -7,10 +7,10 @@ import { openWire, type Wire } from "#test/node/peer/support/wire.ts";
 
 const MIB = 1024 * 1024;
 const STREAM_HEAD = { "X-Server-Version": "3.5.16", "X-Etcd-Cluster-Id": "c1a5" };
-/** A request that a stream's dialer makes. */
+/** Whether a request opens one of Raft's streams. */
 const isStream = (path: string | undefined): boolean => path?.startsWith("/raft/stream/") ?? false;
 
-/** A member whose only peer is what `listener` makes of one. */
+/** Starts a member whose only peer is a server that responds with `listener`. */
 async function against(
   listener: RequestListener,
   options: Partial<PeerTransportOptions> = {},
@@ -26,7 +26,7 @@ async function against(
   return { wire, requests };
 }
 
-/** All that a stream can be fed with. */
+/** The kinds of invalid data that a stream can carry. */
 const POISON: readonly (readonly [name: string, bytes: Uint8Array])[] = [
   ["garbage", Buffer.alloc(4_096, 0xa5)],
   ["a huge length", Buffer.from(`01${"f".repeat(32)}`, "hex")],
@@ -46,7 +46,7 @@ describe("a peer whose streams carry", () => {
       { messageBytesMax: MIB },
     );
     await wire.sink.until("ten attempts", () => requests.length >= 10);
-    // Two streams, each of which had its first attempt at once.
+    // The first attempt on each of the two streams is immediate, and only the other eight wait.
     expect(performance.now() - startedAt).toBeGreaterThan(350);
     expect(wire.sink.delivered).toEqual([]);
   });
@@ -70,7 +70,7 @@ describe("a peer whose streams carry", () => {
       },
       { messageBytesMax: MIB },
     );
-    // Bytes that are zero are no message: each frame ends its stream, and the next one begins.
+    // Zero bytes are not a valid message, so each frame ends its stream, and the member dials the next one.
     await wire.sink.until("many frames", () => sent >= 40 * MIB);
     expect(most).toBeLessThan(24 * MIB);
   });
@@ -163,7 +163,7 @@ test("a peer that is repeatedly removed and added reconnects each time", async (
   await one.sink.until("a connection", () => one.transport.activeSince(2n) !== undefined || poke(one));
   expect([...one.stats.allCounters().keys()]).toEqual([2n, 0n]);
 
-  /** Looks again a little later: nothing tells a sink that a connection has come up. */
+  /** Makes the sink check its condition again shortly, because it gets no event when a connection comes up. */
   function poke({ sink }: Wire): boolean {
     setTimeout(() => sink.changed(), 5);
     return false;

@@ -88,7 +88,7 @@ export async function readMember(dataDir: string, ...flags: string[]): Promise<V
   try {
     const { snapshot, entries } = data.stored;
     const lastIndex = entries.at(-1)?.index ?? snapshot?.index ?? 0;
-    // Such a member would skip the next entries, because its database claims to have them.
+    // A database that is ahead of the log would make the member skip the next entries, because it claims to have them.
     if (data.v3.backend.consistentIndex > lastIndex)
       throw new Error(
         `the database is at entry ${data.v3.backend.consistentIndex}, but the log ends at ${lastIndex}`,

@@ -143,7 +143,7 @@ describe("one member", () => {
     expect([...node.v3.node.machine.backend.revisions(0)].length).toBe(before - 38);
     await expect(node.v3.database.hashKv(39)).rejects.toBe(RPC_ERRORS.compacted);
     await expect(node.v3.database.hashKv(99)).rejects.toBe(RPC_ERRORS.futureRevision);
-    // Hashed before it was removed: with the compaction before.
+    // Revision 40 was hashed before the compaction removed anything, so the result names the previous compact revision.
     expect(await node.v3.database.hashKv(40)).toMatchObject({ compactRevision: -1 });
   });
 
@@ -298,7 +298,7 @@ describe("three members", () => {
     );
     await leader.v3.leadership.transferLeadership(next.v3.node.memberId, AbortSignal.timeout(7_000));
     expect(next.v3.node.isLeader).toBe(true);
-    // Leases go on with the new one.
+    // Leases keep working under the new leader.
     await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     expect(await leader.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });

@@ -1,15 +1,18 @@
-/** These rules take many minutes to show, which is longer than a seed's cluster lives. */
+/** These rules take many minutes to have an effect, which is longer than the cluster of a random seed lives. */
 import { describe, expect, test } from "vitest";
 import { story } from "#test/sim/agent/script.ts";
 import type { World } from "#test/sim/agent/world.ts";
 import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
 
 const MINUTE_MS = 60_000;
-/** The leader has reported a change after this long. A follower first waits for a report to stay due. */
+/**
+ * The leader reports a change within this time. A follower takes longer, because it first waits to see whether the
+ * report stays due.
+ */
 const AT_ONCE_MS = 45_000;
 const AT_LAST_MS = REPORT_INTERVAL_MS + 2 * MINUTE_MS;
 
-/** @returns the token's state, and the kind of its worst problem. */
+/** Waits, and then returns the token's state and the kind of its worst problem. */
 async function readAfter({ time, service }: World, ms: number): Promise<string> {
   await time.sleep(ms);
   const { state = "unknown", problems: [worst] = [] } = service.verdict ?? {};

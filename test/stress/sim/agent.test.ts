@@ -17,7 +17,8 @@ test(`${SEEDS.length} simulated clusters meet every fault and every obstacle wit
     report.add(outcome);
   }
   const counts = Object.entries({ ...report.faults.counts, ...report.states.counts });
-  // Excuses, and ends other than a healed cluster, are meant to be rare.
+  // Every state must be reached, except for excuses and for endings other than a healed cluster, which are meant to be
+  // rare.
   expect(counts.filter(([name, count]) => count === 0 && !/^(?:excused|end:)/.test(name))).toEqual([]);
   expect(report.states.counts["end: healed"]).toBeGreaterThan(0.8 * SEEDS.length);
 });

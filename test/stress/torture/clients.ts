@@ -3,13 +3,13 @@ import { type Ledger, must } from "./ledger.ts";
 import type { Random } from "./random.ts";
 import type { ServiceUnderTest } from "./service-under-test.ts";
 
-/** Most clusters that are being filled at one time; older ones are only verified. */
+/** The most clusters that are being filled at one time. Older clusters are only verified. */
 const OPEN_CLUSTERS = 12;
 
 export class Nodes {
   #last = 0;
 
-  /** A node that nobody has seen: its id and value. */
+  /** Returns the ID and value of a new node. */
   next(): { readonly id: string; readonly value: string } {
     this.#last++;
     const n = this.#last;
@@ -18,7 +18,10 @@ export class Nodes {
   }
 }
 
-/** Does one random thing. Throws `Died` when the service dies under it. */
+/**
+ * Performs one random operation.
+ * @throws ServiceDiedError if the service dies during it.
+ */
 export async function actOnce(
   service: ServiceUnderTest,
   ledger: Ledger,
@@ -37,7 +40,8 @@ export async function actOnce(
     must(createdIndex !== undefined, `the first registration of ${id} was refused`);
     ledger.registered(token, id, createdIndex);
     if (!random.chance(0.2)) return;
-    // The same again: its success with the same index before the seal (and for proxies), or a rejection.
+    // Repeat the registration. Until the token is complete, and always for a proxy, it succeeds with the same index.
+    // Otherwise it is rejected.
     const again = await service.register(token, id, value);
     if (again !== undefined) ledger.registered(token, id, again);
   } else {
@@ -46,8 +50,8 @@ export async function actOnce(
 }
 
 /**
- * A member that has registered and waits for the others, as etcd does: read, then count events from the index of the
- * read on. It lives through restarts of the service without reading again.
+ * A member that has registered and waits for the others, as etcd does: it reads the token, and then counts the events
+ * from the index of that read. It does not read again when the service restarts.
  */
 export class Waiter {
   readonly token: string;
@@ -64,7 +68,10 @@ export class Waiter {
     return this.#seen.length >= this.#size;
   }
 
-  /** Waits on until the cluster is complete. Throws `Died` when the service dies; call it again with the next one. */
+  /**
+   * Keeps waiting until the cluster is complete.
+   * @throws ServiceDiedError if the service dies. Call it again with the restarted service.
+   */
   async follow(service: ServiceUnderTest): Promise<void> {
     if (this.#waitIndex === undefined) {
       const listing = await service.list(this.token);
@@ -80,7 +87,7 @@ export class Waiter {
     }
   }
 
-  /** Against the listing of the complete cluster: every member was counted once, in order. */
+  /** Checks against the listing of the complete cluster that every member was counted once, and in order. */
   check(members: readonly string[]): void {
     const wanted = members.slice(0, this.#size).join(" ");
     const counted = this.#seen.slice(0, this.#size).join(" ");

@@ -1,4 +1,4 @@
-/** The service without HTTP: one request a message. Run by direct.ts. */
+/** The service without HTTP, which takes one request per IPC message. direct.ts runs it. */
 
 import { flushCompileCache } from "node:module";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";

@@ -16,7 +16,7 @@ export const startDirect: Start = (folder) => {
     waiting.get(answered.number)?.resolve(answered.result);
     waiting.delete(answered.number);
   });
-  // After the last message that the process has sent, and only then: no acknowledgement is overlooked.
+  // "close" fires only after the last message from the process, so no acknowledgement is missed.
   child.on("close", () => {
     dead = true;
     for (const { reject } of waiting.values()) reject(new Died("killed"));
@@ -31,7 +31,7 @@ export const startDirect: Start = (folder) => {
     number++;
     const answer = expectAnswer<T>(number);
     child.send({ number, call } satisfies Asked, () => {
-      // A broken channel shows as "close".
+      // Ignore errors here, because a broken channel also causes "close".
     });
     return answer;
   };

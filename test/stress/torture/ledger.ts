@@ -5,17 +5,17 @@ import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
 
 interface TokenRecord {
   readonly size: number;
-  /** Longest listing seen. */
+  /** The longest listing seen so far. */
   members: Listing["members"];
   /** Acknowledged registrations: id to createdIndex. */
   readonly acknowledged: Map<string, number>;
-  /** Highest index of an answer about it. */
+  /** The highest index in any response about this token. */
   index: number;
 }
 
 export class Ledger {
   readonly #tokens = new Map<string, TokenRecord>();
-  /** Every index that a member was shown with, and whose it is. */
+  /** Every index that a member was shown with, and the member that it belongs to. */
   readonly #indexes = new Map<string, string>();
   /** The highest index seen in each sequence. */
   readonly #highest = new Map<string, number>();
@@ -47,8 +47,8 @@ export class Ledger {
   }
 
   /**
-   * Reads a token and holds what is read against what anybody was told before the question left. Answers to questions
-   * that were asked side by side may arrive in any order.
+   * Reads a token, and checks the result against everything that any client was told before the request was sent.
+   * Responses to concurrent requests may arrive in any order.
    */
   async list(service: ServiceUnderTest, token: string): Promise<Listing> {
     const record = this.#record(token);
@@ -66,7 +66,8 @@ export class Ledger {
       this.#claim(token, member.id, member.createdIndex);
     }
     must(members.length >= membersBefore.length, `${token} had ${membersBefore.length} members, now fewer`);
-    // The shorter of any two listings begins the longer one, whichever came first: ranks are never given twice.
+    // Of any two listings, the shorter must be a prefix of the longer, whichever came first, because a rank is never
+    // assigned twice.
     for (const [rank, member] of members.entries()) {
       const known = record.members[rank] ?? member;
       must(
@@ -87,7 +88,7 @@ export class Ledger {
     return listing;
   }
 
-  /** After a restart: the index is not behind anything that anybody saw. */
+  /** Checks that after a restart, the index is not lower than any index that a client has seen. */
   restarted(token: string, listing: Listing): void {
     const highest = this.#highest.get(sequenceOf(token)) ?? 0;
     must(

@@ -1,4 +1,4 @@
-/** Drives the service as users run it: `quorate serve`, HTTP on a port of its own choice. */
+/** Drives the service as users run it: `quorate serve`, over HTTP, on a port that the service chooses. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Agent, request } from "node:http";

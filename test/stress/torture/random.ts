@@ -1,4 +1,4 @@
-/** All choices of a run, from one number. */
+/** The source of all random choices in a run, determined by one seed. */
 export interface Random {
   /** A whole number from 0 to `below - 1`. */
   below(below: number): number;

@@ -1,7 +1,7 @@
-/** The operations of the load, independent of transport. A call throws `Died` if the service dies first. */
+/** The operations of the load, independent of transport. A call throws `ServiceDiedError` if the service dies first. */
 export interface Listing {
   readonly size: number;
-  /** `X-Etcd-Index` of the answer. */
+  /** The `X-Etcd-Index` of the response. */
   readonly index: number;
   /** In the order listed. */
   readonly members: readonly { readonly id: string; readonly createdIndex: number }[];
@@ -9,21 +9,23 @@ export interface Listing {
 
 export interface ServiceUnderTest {
   create(size: number): Promise<string>;
-  /** @returns the member's createdIndex; undefined when it was rejected. */
+  /** Registers a member. Returns its createdIndex, or undefined if it was rejected. */
   register(token: string, id: string, value: string): Promise<number | undefined>;
-  /** @returns undefined for an unknown token. */
+  /** Lists a token's members. Returns undefined for an unknown token. */
   list(token: string): Promise<Listing | undefined>;
-  /** @returns the next event's createdIndex; undefined when the poll ended quietly. */
+  /** Waits for the next event. Returns its createdIndex, or undefined if the long poll timed out. */
   wait(
     token: string,
     waitIndex: number,
   ): Promise<{ readonly id: string; readonly createdIndex: number } | undefined>;
-  /** SIGKILL; resolves when the process is gone. */
+  /** Sends SIGKILL, and resolves when the process is gone. */
   kill(): Promise<void>;
 }
 
-/** Starts the service on a folder; rejects with `Died` when it is killed before it is ready. */
+/**
+ * Starts the service on a folder. `ready` rejects with `ServiceDiedError` if the service is killed before it is ready.
+ */
 export type Start = (folder: string) => { readonly ready: Promise<ServiceUnderTest>; kill(): Promise<void> };
 
-/** The service was killed before it answered: what was asked may have happened or not. */
+/** The service was killed before it responded, so the request may or may not have taken effect. */
 export class Died extends Error {}

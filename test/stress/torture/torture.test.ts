@@ -1,4 +1,7 @@
-/** Killed with SIGKILL under load: nothing acknowledged is lost, nothing is given twice, no waiter misses a member. */
+/**
+ * Kills the service with SIGKILL under load. No acknowledged change may be lost, no index assigned twice, and no
+ * waiting client may miss a member.
+ */
 import { expect, test } from "vitest";
 import { SEED } from "#test/support/seed.ts";
 import { byStore } from "#test/support/test-store.ts";
@@ -6,7 +9,10 @@ import { startDirect } from "./direct.ts";
 import { startOverHttp } from "./over-http.ts";
 import { torture } from "./torture.ts";
 
-/** Kills in each of the two ways; `npm run torture` makes hundreds. With etcd, a kill cannot tear a write. */
+/**
+ * The number of kills for each of the two transports; `npm run torture` makes hundreds. With etcd as the store, a kill
+ * cannot tear a write, so fewer are needed.
+ */
 const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? byStore({ sqlite: 20, etcd: 4 }));
 const TIMEOUT_MS = 300_000 + 5000 * rounds;
 

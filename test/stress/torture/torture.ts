@@ -1,4 +1,4 @@
-/** Kills the service under load, again and again, and holds every answer against all earlier ones. */
+/** Kills the service under load, again and again, and checks every response against all earlier ones. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { Died, type ServiceUnderTest, type Start } from "./service-under-test.ts
 export interface TortureOptions {
   readonly start: Start;
   readonly seed: number;
-  /** Kills. */
+  /** The number of kills. */
   readonly rounds: number;
   readonly onRound?: (round: number, ledger: Ledger) => void;
 }
@@ -23,20 +23,23 @@ export interface TortureSummary {
   readonly waiters: number;
 }
 
-/** Clients that act at once. */
+/** The number of concurrent clients. */
 const CLIENTS = 16;
 /** The latest moment of a kill, in milliseconds after the start or after the first registrations. */
 const KILL_WITHIN_MS = 250;
 /** Each round waits for this many registrations, so that a slow machine also has something to lose. */
 const REGISTRATIONS_MIN = 3;
-/** Tokens of earlier rounds looked at after each restart; all of them are looked at in the end. */
+/** How many tokens of earlier rounds are checked after each restart. At the end, all of them are checked. */
 const LOOKED_BACK = 40;
-/** Waiters of complete clusters are waiting for nothing; a slow machine needs a moment to tell them. */
+/** How long waiters may take to finish once their cluster is complete. A slow machine needs a moment to notify them. */
 const WAITERS_END_WITHIN_MS = 30_000;
 /** One round out of this number kills the service during startup. */
 const KILL_AT_START = 8;
 
-/** @throws Error with the seed and the round, and what was not true. */
+/**
+ * Runs all rounds.
+ * @throws Error with the seed, the round and the violation.
+ */
 export async function torture({ start, seed, rounds, onRound }: TortureOptions): Promise<TortureSummary> {
   const random = seededRandom(seed);
   const ledger = new Ledger();
@@ -91,13 +94,13 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
       { cause: error },
     );
   } finally {
-    // One that has ended by itself was reported already.
+    // If the service has ended by itself, that has already been reported.
     await running?.kill().catch(() => {});
     await rm(folder, { recursive: true, force: true });
   }
 }
 
-/** Right after a restart: nothing acknowledged is missing, no index has gone back. */
+/** Checks right after a restart that nothing acknowledged is missing, and that no index has gone back. */
 async function lookBack(service: ServiceUnderTest, ledger: Ledger, tokens: readonly string[]): Promise<void> {
   const listings = await Promise.all(
     tokens.map(async (token) => [token, await ledger.list(service, token)] as const),

@@ -21,7 +21,7 @@ export function leftIn(path: string): readonly string[] {
     try {
       return /^\d+$/.test(pid) ? [readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ")] : [];
     } catch {
-      return []; // It has ended meanwhile.
+      return []; // The process has ended in the meantime.
     }
   });
   return [...readdirSync(path), ...commands.filter((command) => command.includes(path))];

@@ -13,7 +13,7 @@ import { HostileService, type Lie, read, type ServiceAnswer } from "./hostile-se
 type HttpLie = "redirect" | "endlessBody" | "slowBody" | "cutOff";
 
 export class HostileServer {
-  /** Chooses the answer to each request. Undefined passes on the real service's answer. */
+  /** Chooses the lie for each request. Undefined passes on the real service's response. */
   lie: (posted: Message | undefined) => Lie | HttpLie | undefined = () => undefined;
   /** The URL, headers and body of every request. */
   readonly requests: string[] = [];

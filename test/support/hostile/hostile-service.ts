@@ -1,6 +1,7 @@
 /**
- * A discovery service that has no secret, and may say anything about one signed token. It stands in front of an honest
- * service, and remembers every message that it sees. The simulator and the tests with real processes share it.
+ * A discovery service that does not know the secret, and may say anything about one signed token. It sits in front of
+ * an honest service, and remembers every message that it sees. The simulator and the tests with real processes share
+ * it.
  */
 import { generateKeyPairSync, sign } from "node:crypto";
 import type { Random } from "#test/sim/random.ts";
@@ -53,7 +54,7 @@ const FAR_FUTURE = 8e15;
 export class HostileService {
   readonly #random: Random;
   readonly #trap: string;
-  /** By signature, oldest first. */
+  /** The messages seen so far, by signature, oldest first. */
   readonly #heard = new Map<string, { readonly envelope: Envelope; readonly message: Message }>();
   /** The last registration of each client. */
   readonly #offers = new Map<string, Envelope>();
@@ -64,7 +65,11 @@ export class HostileService {
     this.#trap = trap;
   }
 
-  /** @param lie Undefined for the truth. @param body Undefined for a GET. */
+  /**
+   * Responds to one request.
+   * @param lie Undefined for an honest response.
+   * @param body Undefined for a GET.
+   */
   async answer(
     lie: Lie | undefined,
     client: string,
@@ -109,7 +114,10 @@ export class HostileService {
     const size = descriptor === undefined ? 1 : read<"descriptor">(descriptor).size;
     const own = [this.#offers.get(client) ?? []].flat();
     const others = this.#all("registration").filter((each) => !own.some((it) => isTwin(it, each)));
-    /** The client and partners for it. For most reads it is empty, so that the client registers first. */
+    /**
+     * Returns the client's registration together with partners for it. For most reads the result is empty, so that the
+     * client registers first.
+     */
     const group = (count: number, partners: readonly Envelope[]): Envelope[] =>
       own.length === 0 || (!isPost && random.chance(700))
         ? []
@@ -149,7 +157,7 @@ export class HostileService {
       case "otherToken":
         return lure((envelope, changes) => OWN_KEY.sign({ ...read(envelope), ...changes }));
       case "otherPurpose":
-        // A report has a size like a descriptor, but no end of the window.
+        // A report has a size, like a descriptor, but no end of the founding window.
         return random.chance(700)
           ? { descriptor: report, registrations: group(size, others.toReversed()) }
           : { descriptor, registrations: [descriptor, report], report: own[0] ?? descriptor };

@@ -1,10 +1,10 @@
-/** Finds the real programs, or says why they are not here. */
+/** Finds the real programs on this machine, or says why they are missing. */
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
 export interface EtcdBinaries {
-  /** `3.4.23` */
+  /** Such as `3.4.23`. */
   readonly version: string;
   readonly etcd: string;
   /** The arguments that precede etcd's flags. */
@@ -14,7 +14,7 @@ export interface EtcdBinaries {
   readonly etcdctl: string;
 }
 
-/** Something a test needs, or why it is not here. */
+/** Something that a test needs, or the reason why it is missing. */
 export type Found<T> =
   | { readonly type: "found"; readonly value: T }
   | { readonly type: "missing"; readonly reason: string };

@@ -12,7 +12,7 @@ import { PeerLinks } from "./peer-links.ts";
 import type { Program } from "./program.ts";
 import type { SmallDisk } from "./small-disk.ts";
 
-/** A response takes at most 7 s. */
+/** A member takes at most 7 s to respond. */
 const ANSWER_TIMEOUT_MS = 10_000;
 const FILL_KEYS = 50;
 /** Long timeouts keep a busy machine from causing elections. */
@@ -50,7 +50,9 @@ interface Listed {
   readonly peerURLs: readonly string[];
 }
 
-/** A cluster of etcd 3.6 or 3.7 can only be founded, and asked for its leader. */
+/**
+ * Whether this is etcd 3.6 or 3.7. Without the v2 API, this class can only found such a cluster and ask for its leader.
+ */
 const lacksV2 = ({ version }: EtcdBinaries): boolean => /^3\.[67]\./.test(version);
 const hexId = (decimal = "0"): string => BigInt(decimal).toString(16);
 
@@ -137,7 +139,8 @@ export class Cluster {
 
   /**
    * Removes a member, and returns its exit code once the others have a leader.
-   * @param dismiss The default uses another member's v2 API, and needs `--strict-reconfig-check=false`.
+   * @param dismiss Sends the removal. The default uses another member's v2 API, and needs
+   * `--strict-reconfig-check=false`.
    */
   async remove(
     member: ClusterMember,
@@ -150,7 +153,10 @@ export class Cluster {
     return code;
   }
 
-  /** Adds a member and starts it without data. @param announce The default adds a voter through the v2 API. */
+  /**
+   * Adds a member and starts it without data.
+   * @param announce Sends the addition. The default adds a voter through the v2 API.
+   */
   async add(
     kind: EtcdBinaries,
     announce = (peerUrl: string): Promise<unknown> => this.#announce(peerUrl),
@@ -301,7 +307,10 @@ function ask(url: string, options: RequestInit = {}): Promise<Response> {
   return fetch(url, { ...options, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
 }
 
-/** Tests write thousands of values, and `request` needs much less CPU time than `fetch`. */
+/**
+ * Puts a value with `request`, which needs much less CPU time than `fetch`. That matters because tests write thousands
+ * of values.
+ */
 async function putValue(url: string, value: string): Promise<Pick<Response, "status" | "text">> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const headers = { "Content-Type": "application/x-www-form-urlencoded" };

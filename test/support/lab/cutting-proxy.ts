@@ -7,8 +7,8 @@ export interface CuttingProxy {
   /** Forwards the next request of `method`, and breaks the connection instead of delivering the response. */
   dropAnswer(method: string): Promise<void>;
   /**
-   * The next request of `method` is passed on and the connection breaks at once.
-   * @param before Called just before it is passed on.
+   * Forwards the next request of `method`, and breaks the connection at once.
+   * @param before Called just before the request is forwarded.
    */
   breakAfter(method: string, before: () => void): Promise<void>;
 }
@@ -20,7 +20,10 @@ interface Order {
   readonly done: () => void;
 }
 
-/** @param target The destination port on 127.0.0.1. */
+/**
+ * Starts the proxy on `port`.
+ * @param target The destination port on 127.0.0.1.
+ */
 export async function startCuttingProxy(lab: Lab, target: number, port: number): Promise<CuttingProxy> {
   let order: Order | undefined;
   const sockets = new Set<Socket>();

@@ -16,7 +16,7 @@ export const REGISTERED = /found self (\S+ in the cluster|from discovery server)
 export const DUPLICATE = /has previously registered with discovery|discovery: found duplicate id/;
 /** The rejection of a promotion that came too early. */
 export const NOT_IN_SYNC_YET = /can only promote a learner member which is in sync with leader/;
-/** A member waits for others. */
+/** The log line of a member that waits for the others. */
 export const WAITING =
   /found \d+ peer\(s\), waiting|found peers from discovery server; waiting|waiting for peers from discovery service/;
 
@@ -126,7 +126,7 @@ export async function allHealthy(members: readonly Pick<Member, "clientUrl">[]):
     });
 }
 
-/** etcdctl's default timeouts are one to five seconds, and no command is repeated. */
+/** Flags with longer timeouts. etcdctl's defaults are one to five seconds, and the tests never repeat a command. */
 export const PATIENT = {
   "2": ["--timeout=30s", "--total-timeout=30s"],
   "3": ["--dial-timeout=30s", "--command-timeout=30s"],
@@ -134,7 +134,10 @@ export const PATIENT = {
 /** The same for `quorate ctl` in a shell. etcdctl 3.4 ignores the second variable. */
 export const PATIENT_VARIABLES = { ETCDCTL_DIAL_TIMEOUT: "30s", ETCDCTL_COMMAND_TIMEOUT: "30s" };
 
-/** Runs etcdctl once, with the v3 or v2 API. @returns its output. @throws Error with that output if it fails. */
+/**
+ * Runs etcdctl once, with the v3 or v2 API, and returns its output.
+ * @throws Error with that output if it fails.
+ */
 export async function etcdctl(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -147,7 +150,7 @@ export async function etcdctl(
   return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...PATIENT[api], ...args], { env });
 }
 
-/** Puts through the first member and gets from the last, over both APIs; throws unless it is the same. */
+/** Puts a value through the first member and gets it from the last, over both APIs. Throws if the values differ. */
 export async function dataGoesInAndOut(
   lab: Lab,
   etcd: EtcdBinaries,

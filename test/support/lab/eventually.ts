@@ -5,12 +5,12 @@ import { PATIENCE_MS } from "./program.ts";
 /** The pause grows with each attempt, because frequent polling takes CPU time from the programs under test. */
 const PAUSE_STEPS = 8;
 const POLL_MS = 200;
-/** The longest pause for attempts that start a program and wait for something that takes seconds. */
+/** The longest pause between attempts that each start a program, while waiting for something that takes seconds. */
 export const SLOW_POLL_MS = 1600;
 
 /**
- * Calls `ask` until it returns a value other than undefined. `ask` must only read: a repeated change would hide the
- * failure of its first attempt.
+ * Calls `poll` until it returns a value other than undefined. `poll` must only read, because repeating a change would
+ * hide the failure of its first attempt.
  * @throws Error after `patienceMs`, with the last attempt's exception as its cause.
  */
 export async function eventually<T>(
@@ -34,8 +34,10 @@ export async function eventually<T>(
 }
 
 /**
- * Makes a change that a server accepts only in a state that it does not show, such as "the learner is in sync".
- * @param notYet The rejection that says so. It proves that nothing has changed, so any other error is thrown at once.
+ * Retries a change until the server accepts it. Use this when the server must first reach a state that it does not
+ * show, such as "the learner is in sync".
+ * @param notYet Matches the rejection for that case, which proves that nothing has changed. Any other error is thrown
+ * at once.
  */
 export async function onceAccepted<T>(notYet: RegExp, change: () => Promise<T>): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;

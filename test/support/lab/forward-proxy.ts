@@ -10,7 +10,10 @@ export interface ForwardProxy {
   readonly program: Program;
 }
 
-/** @param options.from The address its own requests come from. */
+/**
+ * Starts the proxy.
+ * @param options.from The source address of the proxy's own requests.
+ */
 export async function startForwardProxy(
   lab: Lab,
   options: { readonly from?: string; readonly place?: Place } = {},

@@ -25,7 +25,9 @@ function find(): Found<Kubernetes> {
 export const kubernetes = find();
 
 /**
- * @param place A separate network, since Kubernetes uses its default ports. @param store The members' client URLs.
+ * Starts the API server and the controllers.
+ * @param place A separate network, since Kubernetes uses its default ports.
+ * @param store The members' client URLs.
  * @returns a function that runs `kubectl` as an administrator and requires success.
  */
 export async function startKubernetes(

@@ -9,7 +9,7 @@ import { type Exit, LONG_PATIENCE_MS, PATIENCE_MS, Program } from "./program.ts"
 /** The limit on a program's name within the name of its output file. A name can be a whole command line. */
 const FILE_NAME_LENGTH = 80;
 
-/** Something that starts commands elsewhere: see namespace.ts. */
+/** Where a command runs, such as a network namespace: see namespace.ts. */
 export interface Place {
   wrap(command: string, args: readonly string[]): [command: string, args: readonly string[]];
 }
@@ -20,7 +20,7 @@ export const HERE: Place = { wrap: (command, args) => [command, args] };
 export interface StartOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly place?: Place | undefined;
-  /** How long to wait for the program's output or exit. The default is PATIENCE_MS. */
+  /** How long to wait for the program's output or exit. The default is WAIT_TIMEOUT_MS. */
   readonly patienceMs?: number;
 }
 
@@ -67,7 +67,7 @@ export class Lab {
     this.#closers.push(close);
   }
 
-  /** Adds the programs of a shared lab to `tails`. */
+  /** Includes the programs of a shared lab in `formatTails`. */
   includeTailsOf(other: Lab): void {
     this.#shared.add(other);
   }

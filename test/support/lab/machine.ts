@@ -10,7 +10,10 @@ export const CLIENT_ADDRESS = "10.0.0.1";
 
 export const ADMIN_PATH = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", "/sbin"].join(delimiter);
 
-/** @param isolate The flags of `unshare` that create the hub. */
+/**
+ * Checks whether this system allows creating such machines.
+ * @param isolate The flags of `unshare` that create the hub.
+ */
 export function probeMachines(isolate: readonly string[]): Found<undefined> {
   const script = "ip link add name hub type bridge; ip link add type veth; nft add table ip cut";
   const tried = spawnSync("unshare", [...isolate, "sh", "-ec", script], {
@@ -22,7 +25,10 @@ export function probeMachines(isolate: readonly string[]): Found<undefined> {
   return { type: "missing", reason: `namespaces with a bridge and nftables cannot be made here (${why})` };
 }
 
-/** @param hub Undefined if this process runs in the hub. */
+/**
+ * Creates the bridge in the hub.
+ * @param hub Undefined if this process runs in the hub.
+ */
 export async function createBridge(lab: Lab, hub?: Place): Promise<void> {
   // A bridge without its own MAC address changes it whenever a port comes or goes.
   const script = `ip link set lo up; ip link add name hub address 02:00:00:00:00:01 type bridge

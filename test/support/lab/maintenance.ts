@@ -20,7 +20,7 @@ export async function maintenanceHash(clientUrl: string): Promise<number> {
   }
 }
 
-/** The number in a field of a message whose other fields are messages. */
+/** Reads a numeric field from a protobuf message whose other fields are all messages. */
 function uint32In(message: Buffer, field: number): number {
   for (let at = 0; at < message.length; ) {
     const tag = message[at] ?? 0;

@@ -6,7 +6,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { freePort } from "../ports.ts";
 import type { Lab } from "./lab.ts";
 
-/** Longest head of a request between members. */
+/** The largest head that a request between members can have. */
 const HEAD_BYTES_MAX = 8192;
 
 interface Wire {
@@ -31,7 +31,7 @@ export class PeerLinks {
     this.#lab = lab;
   }
 
-  /** @returns The port to advertise for a member that listens on another one. */
+  /** Opens a port that forwards to a member's `listenPort`, and returns it for the member to advertise. */
   async advertise(name: string, listenPort: number): Promise<number> {
     const port = await freePort();
     const server = createServer((caller) => this.#join(caller, connect(listenPort, "127.0.0.1"), name));

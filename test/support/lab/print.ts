@@ -13,12 +13,12 @@ export class Print {
   /** Maps the document's IDs to those of this run. */
   readonly #ids = new Map<string, string>();
 
-  /** A command of the page, with the ids of this run. */
+  /** Returns a command of the document, with its IDs replaced by those of this run. */
   command(text: string): string {
     return text.replaceAll(IDS, (id) => this.#ids.get(id) ?? id);
   }
 
-  /** @returns whether the output matches the document. A match binds its IDs. */
+  /** Returns whether the real output matches the output in the document. A match also binds the document's IDs. */
   matches(printed: string, page: string): boolean {
     const unknown: string[] = [];
     const pattern = page

@@ -20,7 +20,7 @@ const TAIL_COLUMNS = 400;
 interface ProgramOptions {
   readonly env: NodeJS.ProcessEnv;
   readonly cwd: string;
-  /** The time limit of `says` and `ends`. */
+  /** The time limit of `waitForOutput` and `waitForExit`. */
   readonly patienceMs: number;
 }
 
@@ -105,12 +105,15 @@ export class Program {
     this.#child.stdout?.on("data", listener);
   }
 
-  /** Returns the current output offset, for a later `says`. */
+  /** Returns the current output offset, for a later `waitForOutput`. */
   mark(): number {
     return this.output.length;
   }
 
-  /** Waits for the end. @throws Error if the time limit passes first. */
+  /**
+   * Waits for the program to exit.
+   * @throws Error if the time limit passes first.
+   */
   async ends(): Promise<Exit> {
     const deadline = AbortSignal.timeout(this.#patienceMs);
     while (this.#exit === undefined) {

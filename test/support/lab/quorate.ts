@@ -11,7 +11,10 @@ import type { Program } from "./program.ts";
 
 const SERVING = /ready to serve discovery requests/;
 
-/** The etcd versions that register with the service. Their differences do not reach the store, so one store covers them. */
+/**
+ * The etcd versions that register with the service. They differ in ways that the store never sees, so only the SQLite
+ * run uses all of them.
+ */
 export const CLIENT_ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {

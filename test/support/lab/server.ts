@@ -49,20 +49,27 @@ function findCgroup(): Found<string> {
 /** This process's control group, if servers can boot under it. */
 export const servers = findCgroup();
 
-/** The same for servers with etcd, Docker and the documents' other programs, which `fetch-debian.sh --minimal` leaves out. */
+/**
+ * Like `servers`, for tests that also need etcd, Docker and the documents' other programs, which
+ * `fetch-debian.sh --minimal` leaves out.
+ */
 export const equippedServers: Found<string> =
   servers.type === "missing" || existsSync(join(DEBIAN, "usr/bin/etcd"))
     ? servers
     : { type: "missing", reason: "run scripts/fetch-debian.sh without --minimal" };
 
 export interface Server extends Place {
-  /** End your own programs on the server first: the shutdown suspends their `nsenter`, and then waits for it. */
+  /**
+   * Reboots the server. End your own programs on it first, because the shutdown suspends their `nsenter` and then waits
+   * for it.
+   */
   reboot(): Promise<void>;
   /** Kills all its processes at once, and discards its disk. */
   destroy(): Promise<void>;
 }
 
 /**
+ * Boots a server.
  * @param mounts Folders to show read-only under /mnt, by name. The lab's folder keeps its path.
  * @param machine Provides the server's network. Without it, the server has only loopback.
  */

@@ -1,4 +1,7 @@
-/** One bash, in the lab's folder, that runs commands as a person types them, so that variables, functions and jobs stay. */
+/**
+ * A single bash process in the lab's folder. It runs commands as if a user typed them, so variables, functions and jobs
+ * persist between commands.
+ */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import type { Lab, Place } from "./lab.ts";

@@ -37,7 +37,10 @@ export interface SmallDisk {
   empty(): Promise<void>;
 }
 
-/** @param size In mount's syntax, such as `90m`. */
+/**
+ * Mounts a new disk.
+ * @param size In mount's syntax, such as `90m`.
+ */
 export async function openSmallDisk(lab: Lab, size: string): Promise<SmallDisk> {
   const dir = join(lab.dir, "small-disk");
   mkdirSync(dir);

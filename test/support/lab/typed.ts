@@ -3,13 +3,13 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/** This page needs a terminal, so `up.test.ts` types it. */
+/** This page needs a terminal, so `up.test.ts` runs its commands. */
 export const TERMINAL_PAGE = "docs/develop/local-cluster.md";
-/** From here on, `up-signed.test.ts` types it. */
+/** From this heading on, `up-signed.test.ts` runs the page's commands. */
 export const SIGNED_HEADING = "## Watch a cluster heal itself";
 const CLUSTER_PAGE = "docs/cluster/start.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
-/** Sessions that need more than a shell name their site. The tests of that site type them. */
+/** A session that needs more than a shell names the site on which it runs. The tests of that site run its commands. */
 const SITES = ["server", "machines", "kubernetes", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
@@ -23,11 +23,13 @@ const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 export interface Typed {
   readonly command: string;
   readonly expected: string;
-  /** Whether the command reads a state that the page waits for. Every other command runs once. */
+  /**
+   * Whether the command reads a state that the page waits for, and so may be repeated. Every other command runs once.
+   */
   readonly isWait: boolean;
 }
 
-/** `$ ` begins a command and `> ` continues it. All other lines are its output. */
+/** Splits a block into commands. `$ ` begins a command and `> ` continues it. All other lines are its output. */
 function commandsOf(block: string): Typed[] {
   return block.split(/^\$ /m).flatMap((part) => {
     if (part === "") return [];

@@ -18,7 +18,7 @@ import { typedIn } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const FAILED = "the command failed with exit code";
-/** A failed assignment can print nothing, like one that succeeds. */
+/** Matches an assignment from a command. If it fails, it may print nothing, just as if it had succeeded. */
 const ASSIGNMENT = /^\w+=\$\(.*\)$/;
 
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
@@ -46,7 +46,7 @@ export interface Surprise {
 /** Gets each command whose output has matched. */
 type TypedListener = (command: string, printed: string) => void;
 
-/** @returns the first command whose output differs from the document, if any. */
+/** Runs the document's commands, and returns the first one whose output differs from the document, if any. */
 export async function typeDocument(context: TestContext, markdown: string): Promise<Surprise | undefined> {
   const [lab, [etcd]] = openLab(context, needed);
   if (/^\$ kube-apiserver /m.test(markdown)) {

@@ -53,7 +53,10 @@ const PROBE_INTERVAL_MS = 17;
 const PROBE_TIMEOUT_MS = 60_000;
 const WARM_UP_ROUNDS = 50;
 const QUIET_SECONDS_MAX = 10;
-/** A victim is replaced if an attack leaves it busy for longer, or larger, because that would distort the next row. */
+/**
+ * A victim is replaced if an attack leaves it busy for longer than this, or using much more memory, because that would
+ * distort the next row.
+ */
 const SETTLE_MS_MAX = 3000;
 const REUSED_MEGABYTES_MAX = 350;
 const SETTLE_STEP_MS = 100;
@@ -166,7 +169,7 @@ async function measureLatency(probe: Session["probe"], until: Promise<unknown>):
   return { medianMs: times[times.length >> 1] ?? 0, worstMs: times.at(-1) ?? 0, failures };
 }
 
-/** @returns whether the programs became idle in time. */
+/** Waits for the programs to become idle, and returns whether they did so in time. */
 async function settles(programs: readonly Program[]): Promise<boolean> {
   const pids = programs.flatMap(({ pid }) => pid ?? []);
   for (let waited = 0; waited < SETTLE_MS_MAX; waited += SETTLE_STEP_MS) {

@@ -20,7 +20,7 @@ export interface Victim {
 export interface Limits {
   /** The ordinary client's median latency, as a multiple of the quiet one. */
   readonly medianRatio: number;
-  /** The growth of its worst latency. */
+  /** By how much the client's worst latency may grow. */
   readonly extraWorstMs: number;
   /** The peak memory of any process. */
   readonly megabytes: number;

@@ -1,4 +1,7 @@
-/** Runs attacks in its own process, so that they do not delay the measuring client. It takes one `Order` at a time. */
+/**
+ * Runs attacks in its own process, so that they do not delay the measuring client. It takes one `AttackOrder` at a
+ * time.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
 import type { Victim } from "./attack.ts";

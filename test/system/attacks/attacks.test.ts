@@ -1,4 +1,4 @@
-/** Each attack runs briefly beside an ordinary client. `npm run attacks` also judges the client's latency. */
+/** Each attack runs briefly beside an ordinary client. `npm run attacks` also checks the client's latency. */
 import { expect, test } from "vitest";
 import { ATTACK_NAMES, AttackRunner } from "./attack-runner.ts";
 import { ATTACKS } from "./attacks.ts";

@@ -1,4 +1,7 @@
-/** Cheap traffic that once ended, stalled or bloated the discovery service or a node. */
+/**
+ * Traffic that is cheap to send, and that once crashed or stalled the discovery service or a node, or used up its
+ * memory.
+ */
 import { createSocket } from "node:dgram";
 import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -29,7 +32,7 @@ import { UNREAD_RESPONSES } from "./unread-responses.ts";
 
 const CLOSED_WINDOW = Buffer.concat([HELLO, settings([Setting.initialWindowSize, 0])]);
 
-/** Strangers reach the API of `--public` only over TLS. */
+/** With `--public`, clients on the internet reach the API only over TLS. */
 const http1 = ({ tlsPort }: Victim): Port => ({ tlsPort, protocol: "http/1.1" });
 const http2 = ({ tlsPort }: Victim): Port => ({ tlsPort, protocol: "h2" });
 
@@ -203,7 +206,10 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
 
 let tokens = 0;
 
-/** Each token comes from another network, because `--public` limits their rate. @param more Further parameters. */
+/**
+ * Creates a token. Each request comes from a different network, because `--public` limits the rate per network.
+ * @param more Additional query parameters.
+ */
 export async function newToken(port: number, size: number, more = ""): Promise<string> {
   const localAddress = `127.2.${tokens++ % 256}.1`;
   return new URL(await sendOk({ port, localAddress, path: `/new?size=${size}${more}` })).pathname.slice(1);
@@ -237,7 +243,10 @@ export async function newLargeToken(port: number, size: number, members: number)
   return token;
 }
 
-/** The page has commands for each declared member, in which the shell's and HTML's quoting multiply every apostrophe. */
+/**
+ * Creates a token whose page is very large. The page has commands for each declared member, in which the shell's and
+ * HTML's quoting multiply every apostrophe.
+ */
 function newTokenWithLargePage(port: number): Promise<string> {
   const domain = `${"d".repeat(56)}.`.repeat(4);
   const members = Array.from(

@@ -14,10 +14,16 @@ export const PROXY_ADDRESS = "127.255.255.1";
 const RECONNECT_MS = 20;
 
 let stoppers: (() => unknown)[] = [];
-/** Each attack comes from another network, so that it does not inherit the rate limits and the time that the last one used up. */
+/**
+ * Each attack comes from a different network, so that it does not inherit the rate limit and the time budget that the
+ * previous attack used up.
+ */
 let network = 0;
 
-/** In another /24 than the ordinary client, because DNS rate limits apply to networks. */
+/**
+ * Returns the attacker's address. It is in a different /24 from the ordinary client's, because DNS rate limits apply to
+ * networks.
+ */
 export const attackerAddress = (): string => `127.${network}.1.2`;
 
 export function onStop(stop: () => unknown): void {
@@ -56,7 +62,10 @@ export function send(
   });
 }
 
-/** @returns the body. @throws Error unless the status is 2xx. */
+/**
+ * Sends a request and returns the response's body.
+ * @throws Error unless the status is 2xx.
+ */
 export async function sendOk(options: RequestOptions, body?: string): Promise<string> {
   const response = await send(options, body);
   if (response.status >= 300) throw new Error(`${options.path}: ${response.status} ${response.body}`);

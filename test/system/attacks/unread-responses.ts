@@ -23,7 +23,10 @@ async function fill(port: number, megabytes: number): Promise<void> {
     await post(port, "kv/put", { key: btoa(`large/${at}`), value: btoa(MEGABYTE) });
 }
 
-/** Stores `megabytes`, and sends `calls` on each connection. Several connections come from as many addresses. */
+/**
+ * Returns an attack that stores `megabytes` of data, and then sends `calls` on each connection. If there are several
+ * connections, each comes from its own address.
+ */
 function unread(megabytes: number, connections: number, ...calls: Buffer[]): Attack {
   return {
     target: "node",

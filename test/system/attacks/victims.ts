@@ -37,7 +37,7 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   service: "--public discovery.test",
   "default-service": "",
   "newcomer-service": `--trust-proxy ${PROXY_ADDRESS}`,
-  // A limit would keep a flood from its handler.
+  // This service has no rate limits, because they would stop a flood before it reaches its handler.
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",
   "filled-public": "--public discovery.test --admin-key keys --contact ops@example.com",
@@ -78,7 +78,7 @@ async function createNewcomerProbe({ port }: Victim): Promise<RunningVictim["pro
   };
 }
 
-/** @returns the folder of the copy. */
+/** Copies the built package, and returns the folder of the copy. */
 async function copyPackage(lab: Lab, checkout: string): Promise<string> {
   await lab.ok("cp", ["-a", ...PACKAGE.map((file) => join(checkout, file)), lab.dir]);
   symlinkSync(join(checkout, "node_modules"), join(lab.dir, "node_modules"));

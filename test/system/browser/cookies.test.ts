@@ -1,4 +1,4 @@
-/** A stranger's website below a public service's host must not lock a browser out with cookies. */
+/** An attacker's website on a subdomain of a public service must not be able to lock a browser out with cookies. */
 import { createHash, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { chromium } from "playwright-core";
@@ -13,7 +13,7 @@ import { startService } from "./support/service.ts";
 
 const HOST = "discovery.example.com";
 
-/** Starts a public service, a stranger's website, and a browser that trusts the service's certificate. */
+/** Starts a public service, an attacker's website, and a browser that trusts the service's certificate. */
 async function prepare(context: TestContext) {
   const [lab, executablePath] = openLab(context, chromiumFound);
   const { certFile, keyFile } = await selfSigned(lab.dir, [HOST], 1, silentLogger);
@@ -63,14 +63,14 @@ test.for([
   [120, 1],
   [180, 4090],
 ] as const)(
-  "the console opens after a stranger has set %i cookies of %i bytes",
+  "the console opens after an attacker has set %i cookies of %i bytes",
   async ([count, bytes], context) => {
     const { page, consoleUrl, strangerUrl, receiveCookies } = await prepare(context);
     await receiveCookies(count, bytes);
     await page.goto(consoleUrl);
     await headline(page, "Admin console");
     expect(await page.context().cookies()).toEqual([]);
-    // HSTS now makes the browser ask for TLS, which the stranger cannot offer.
+    // HSTS now makes the browser ask for TLS, which the attacker cannot offer.
     await expect(page.goto(strangerUrl)).rejects.toThrow("ERR_SSL_PROTOCOL_ERROR");
   },
 );

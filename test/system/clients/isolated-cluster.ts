@@ -22,7 +22,10 @@ export interface IsolatedCluster {
   readonly ok: (line: string, env?: Variables) => Promise<string>;
 }
 
-/** Returns without waiting for the founders. @param getFlags Returns more flags of `quorate join` for an address. */
+/**
+ * Starts the machines, and returns without waiting for them to form the cluster.
+ * @param getFlags Returns more flags of `quorate join` for an address.
+ */
 export async function startIsolatedCluster(
   lab: Lab,
   etcd: EtcdBinaries,

@@ -1,4 +1,4 @@
-/** The whole life of a cluster that has no settings but its join URL, with every kind of member. */
+/** Covers the whole lifecycle of a cluster that has no settings but its join URL, with every kind of member. */
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

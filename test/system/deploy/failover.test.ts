@@ -15,7 +15,7 @@ import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { BALANCERS, FRONT_ENDS } from "./balancers.ts";
 
 const BASE = "https://127.0.0.1";
-/** A source address that no interface has, so the service does not take it for its own machine. */
+/** A source address that no interface has, so that the service does not treat the client as local. */
 const CLIENT = "127.0.0.77";
 const VALUE = "a=http://10.0.1.10:2380";
 /** nginx skips a failed front end for `fail_timeout`, which it measures in whole seconds. */
@@ -67,7 +67,8 @@ test.for(BALANCERS)(
     for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])
       expect([path, await status(BASE + path)]).toEqual([path, "403"]);
 
-    // A retried registration succeeds although it completed the token. One on a new connection does not.
+    // A registration that the balancer retries succeeds, although its first attempt has completed the token. The same
+    // registration on a new connection fails.
     for (const fault of ["crash", "silence", "403", "503"]) {
       const token = await newToken();
       const put = ["--http1.1", "-XPUT", "-d", `value=${VALUE}`, `${token}/a1?fault=${fault}`];
@@ -93,7 +94,8 @@ test.for(BALANCERS)(
     expect(output.match(/(?<=grpc-status: )\d+/g)).toEqual(["0", "0", "6"]);
     expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
 
-    // A retry would answer 409, and blame somebody else for this client's own claim. With HTTP/2, curl itself retries.
+    // A domain claim must not be retried: the retry would get 409, as if somebody else had claimed the domain. Use
+    // HTTP/1.1, because with HTTP/2 curl itself retries.
     expect(await status("--http1.1", `${BASE}/new?domain=a.example.com&fault=crash`)).toBe("502");
 
     // etcd repeats the query of its discovery URL, so each step of its discovery meets a crash.
@@ -109,7 +111,7 @@ test.for(BALANCERS)(
 
     // While nginx skips the other two front ends, its second try can go to the stopped one again, as a backup.
     if (name === "nginx") await pause(NGINX_SKIPS_MS);
-    // A claim does move on if it was never sent.
+    // A claim does fail over to the next front end if it was never sent.
     fronts.kill("SIGUSR2");
     await fronts.says(/stopped/);
     for (const label of "bcd") expect(await status(`${BASE}/new?domain=${label}.example.com`)).toBe("200");

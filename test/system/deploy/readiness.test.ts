@@ -9,7 +9,7 @@ import { deployed } from "./files.ts";
 
 const listenStatus = (address: string): readonly string[] => [`--listen-status=${address}:2385`];
 
-/** @returns the reason and the status code, on one line. */
+/** Requests a check from machine `n`, and returns the reason and the status code on one line. */
 async function ask(lab: Lab, place: Place, n: number, path: string): Promise<string> {
   const answer = await lab.ok("curl", ["-sS", "-w", "%{http_code}", `http://10.0.1.${n}:2385${path}`], {
     place,
@@ -67,7 +67,7 @@ test.for([
     );
     expect(await write()).toBe("OK");
 
-    // The very next answer must know of the stop, although the last one was a yes.
+    // The very next check must reflect the stop, although the previous one passed.
     await awaitYes(lab, place, 1, "/safe-to-stop");
     await machines[2]?.stop("SIGTERM");
     expect(await ask(lab, place, 1, "/safe-to-stop")).toBe("the agent of infra3 does not answer: 503");
@@ -79,7 +79,7 @@ test.for([
     await awaitYes(lab, place, 3, "/safe-to-stop");
     await balancer.says(/Server etcd\/infra2 is UP, reason: Layer7 check passed, code: 200/);
 
-    // The last member still accepts connections, so only its agent's answer can take it out.
+    // The last member still accepts connections, so only its agent's check can take it out of the balancer.
     const mark = balancer.mark();
     await Promise.all(machines.slice(0, 2).map((machine) => machine.stop("SIGKILL")));
     await balancer.says(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/, mark);

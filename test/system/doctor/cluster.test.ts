@@ -36,7 +36,10 @@ const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readon
   ...flags,
 ];
 
-/** With the default election timeout, doctor rightly reports a disk that other tests keep busy. */
+/**
+ * Drops the finding about disk speed. With the default election timeout, doctor rightly reports a disk that other tests
+ * keep busy.
+ */
 const exceptDiskSpeed = (findings: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(findings).filter(([code]) => code !== "disk_slow"));
 
@@ -57,7 +60,7 @@ function damageLog(dataDir: string): void {
   writeFileSync(file, bytes);
 }
 
-/** Starts a slow proxy to a member that also fakes an old etcd version. @returns the proxy's URL. */
+/** Starts a slow proxy to a member, which also fakes an old etcd version. Returns the proxy's URL. */
 async function oldAndFar(peerUrl: string): Promise<string> {
   const port = await freePort();
   const server = createServer((near) => {

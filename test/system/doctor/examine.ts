@@ -27,10 +27,13 @@ export interface ExamineOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** A part of a finding's sentence, for `toEqual`. */
+/** Matches a part of a finding's text, for `toEqual`. */
 export const containing = (text: string): string => expect.stringContaining(text) as string;
 
-/** @returns the text of each finding by code. @throws Error if the exit code contradicts the findings. */
+/**
+ * Runs doctor, and returns the text of each finding by its code.
+ * @throws Error if the exit code contradicts the findings.
+ */
 export async function findingsOf(
   lab: Lab,
   args: readonly string[],

@@ -11,7 +11,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { findingsOf } from "./examine.ts";
 
-/** Leaves out the two findings that measure the machine, which other tests keep busy. */
+/** Runs doctor, but leaves out the two findings that measure the machine, which other tests keep busy. */
 async function diagnose(
   lab: Lab,
   { joinUrl }: DefaultCluster,

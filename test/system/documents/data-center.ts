@@ -22,9 +22,9 @@ const TRANSCRIPT = process.env["TRANSCRIPT"];
 export interface Terminal {
   /** Types the commands of a page, and checks their output. */
   follow(markdown: string): Promise<void>;
-  /** The same for one command. */
+  /** Like `follow`, for one command. */
   type(command: string, expected?: string): Promise<void>;
-  /** @returns the command's output, whatever its exit code. */
+  /** Runs a command and returns its output, whatever its exit code. */
   read(command: string): Promise<string>;
 }
 

@@ -18,7 +18,7 @@ import { nameTestBuilds } from "./type-on-server.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../..", file), "utf8");
 const GUIDE = read("docs/cluster/production.md");
-/** That page's hidden commands start a cluster of their own. */
+/** The page on replacing the secret, without its hidden commands, which would start a cluster of their own. */
 const ROTATION = read("docs/cluster/replace-secret.md").replaceAll(/^<!--[^]*?-->/gm, "");
 const NEEDED = both(both(equippedServers, seaweedfs), both(probeMachines(UNSHARE), findProgram("etcdctl")));
 const WAIT = "   # repeat until ready";
@@ -37,7 +37,7 @@ interface UserData {
   readonly runcmd: readonly string[];
 }
 
-test("the guide's cluster heals, survives a new secret, and rejects strangers", {
+test("the guide's cluster heals, survives a new secret, and rejects outsiders", {
   timeout: 900_000,
 }, async (context) => {
   const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
@@ -90,7 +90,10 @@ function findSection(page: string, title: string): string {
   return must(section, () => `the page has no section "${title}"`);
 }
 
-/** Checks that the application can write after every restart, and loses no write. @returns the new join URL. */
+/**
+ * Replaces the secret, and checks that the application can write after every restart and loses no write. Returns the
+ * new join URL.
+ */
 async function replaceSecret(operator: Terminal, hosts: readonly Host[]): Promise<string> {
   const follow = (title: string): Promise<void> =>
     operator.follow(
@@ -121,7 +124,10 @@ async function replaceSecret(operator: Terminal, hosts: readonly Host[]): Promis
   return newUrl;
 }
 
-/** The certificates from the new secret prove that the attempts fail for no other reason. */
+/**
+ * Tries to get in at every port. It also tries certificates from the new secret, to prove that the other attempts do
+ * not fail for an unrelated reason.
+ */
 async function tryEveryPort(
   lab: Lab,
   operator: Terminal,

@@ -26,7 +26,7 @@ export function nameTestBuilds(text: string, folders: readonly string[]): string
   );
 }
 
-/** @returns the folder with the test builds. */
+/** Builds the test packages, and returns their folder. */
 export async function buildPackages(lab: Lab, format: "all" | "deb"): Promise<string> {
   const flags = ["--test-build", "--compression=0", "--output=packages", `--only=${format}`];
   await lab.ok(process.execPath, [join(ROOT, "scripts/package.ts"), ...flags], {

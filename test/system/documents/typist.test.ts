@@ -1,4 +1,4 @@
-/** Checks which commands the typist repeats. The command here prints the next line of a file. */
+/** Checks which of a document's commands are repeated. The command in these tests prints the next line of a file. */
 import { expect, type TestContext, test } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";

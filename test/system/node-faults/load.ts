@@ -5,7 +5,10 @@ import type { Call, Outcome } from "#test/linearizability/register.ts";
 import { type Random, seededRandom } from "#test/stress/torture/random.ts";
 import { pause } from "./pause.ts";
 
-/** A response takes at most 7 s. Few requests wait that long, or clients would be idle after each lost leader. */
+/**
+ * A member takes at most 7 s to respond. Only a few requests wait that long, because otherwise the clients would be
+ * idle after each loss of a leader.
+ */
 const PATIENT_MS = 9000;
 const HURRIED_MS = 1500;
 const PATIENCE = 0.2;
@@ -41,7 +44,10 @@ export class Client {
     this.#random = seededRandom(seed);
   }
 
-  /** Sends requests until the signal aborts. @param keyNow Picks the key for each request. */
+  /**
+   * Sends requests until the signal aborts.
+   * @param pickKey Picks the key for each request.
+   */
   async run(keyNow: (random: Random) => string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.call(keyNow(this.#random), this.#any());
@@ -49,7 +55,10 @@ export class Client {
     }
   }
 
-  /** @param call Builds the call for the key, such as a swap of its last observed value. */
+  /**
+   * Sends one call and records its outcome.
+   * @param call Builds the call for the key, such as a swap of its last observed value.
+   */
   async call(
     key: string,
     callFor: (seen: { value: string; index: number }) => Call,
@@ -80,7 +89,7 @@ export class Client {
     return () => ({ type: "delete" });
   }
 
-  /** @returns undefined if the request was never sent. */
+  /** Sends a call to one member. Returns undefined if the request was never sent. */
   async #ask(url: string, key: string, call: Call): Promise<Outcome | undefined> {
     const [method, query] = asRequest(call);
     try {
@@ -127,7 +136,10 @@ function asRequest(call: Call): readonly [method: string, query: URLSearchParams
   return [call.type === "read" ? "GET" : call.type === "delete" ? "DELETE" : "PUT", query];
 }
 
-/** @throws Error for an unexpected response. */
+/**
+ * Translates a response to the model's outcome.
+ * @throws Error for an unexpected response.
+ */
 function outcomeOf(call: Call, body: Body): Outcome {
   const { errorCode, cause = "", node } = body;
   if (node !== undefined) {

@@ -31,7 +31,10 @@ const KEY_SECONDS = 10;
 /** The interval for checking whether the run is complete. */
 const LOOK_MS = 100;
 
-/** @throws Error if the history is not linearizable, or the members' final trees differ. */
+/**
+ * Runs the load and the faults, and checks the result.
+ * @throws Error if the history is not linearizable, or the members' final trees differ.
+ */
 export async function runFaults(
   cluster: Cluster,
   { seed, seconds, operationsMin = 0, clients, keys }: FaultRun,

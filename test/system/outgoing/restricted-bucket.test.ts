@@ -27,7 +27,7 @@ test("--backup-keep all needs no permission to delete", async (context) => {
   };
   const policy = JSON.stringify({ Version: "2012-10-17", Statement: [denial] });
   await s3.send("PUT", "/backups?policy=", "-H", "Content-Type: application/json", "--data-binary", policy);
-  // The default number of attempts, because SeaweedFS sometimes fails a part with an internal error.
+  // Allow the default number of attempts, because SeaweedFS sometimes fails a part with an internal error.
   stubAwsVariables({ ...s3.env, AWS_MAX_ATTEMPTS: "3" });
   const bucket = await openDestination(s3.bucket);
   await bucket.put("in-parts", [Buffer.alloc(17 * 1024 * 1024)]);
@@ -42,7 +42,7 @@ test("--backup-keep all needs no permission to delete", async (context) => {
   expect(listing.match(/^20\d\d-/gm)?.length).toBeGreaterThanOrEqual(3);
 });
 
-test("a listing without an end fails the backup and the commands, and the member keeps taking writes", async (context) => {
+test("an endless listing fails the backup and the commands, and the member keeps taking writes", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
   stubAwsVariables({ AWS_ENDPOINT_URL: await serve((_, response) => flood(response)) });
@@ -79,7 +79,7 @@ test("quorate registry backup gives up on every kind of endless response", async
     else response.end(toPage(`<Contents><Key>${name}</Key><Size>1</Size></Contents>`));
   };
   expect(await fetchFrom(endlessObject)).toContain("is damaged");
-  // Without a secret, nothing would tell this response from a backup before the disk is full.
+  // Without a secret, quorate could not tell this response from a real backup until the disk was full.
   expect(await fetchFrom(endlessObject, { QUORATE_SECRET: "" })).toContain("must be encrypted");
 
   const metadata = {

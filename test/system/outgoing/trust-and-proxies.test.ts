@@ -1,4 +1,4 @@
-/** The same variables decide about a bucket and a discovery service. */
+/** The same environment variables control trust and proxies for a bucket and for a discovery service. */
 import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

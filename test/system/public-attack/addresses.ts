@@ -1,4 +1,4 @@
-/** The addresses and file limits that the service and the stranger agree on. */
+/** The addresses and file limits that the service and the attacker agree on. */
 import { connectionLimit } from "#wire/server/connection-limit.ts";
 
 export const HOST = "discovery.test";
@@ -8,11 +8,14 @@ export const STRANGER_RANGES = { ipv4: "198.18.0.0/18", ipv6: "2001:db8:bad::/48
 /** Network 0 is the /48, and the others are /24 networks. */
 export const STRANGER_NETWORKS = 51;
 
-/** The stranger must be able to open more sockets than the service, or it could not reach the service's limits. */
+/** The attacker must be able to open more sockets than the service, or it could not reach the service's limits. */
 export const STRANGER_SOCKETS_MAX = connectionLimit();
 export const SERVICE_FILES_MAX = Math.min(65_536, Math.floor(STRANGER_SOCKETS_MAX * 0.75));
 
-/** @param host Any whole number. It selects an address of a /24, or a /64 of the /48. */
+/**
+ * Returns an address in one of the attacker's networks.
+ * @param host Any whole number. It selects an address of a /24, or a /64 of the /48.
+ */
 export function getStrangerAddress(network: number, host: number): string {
   return network === 0
     ? `2001:db8:bad:${(host % 65_536).toString(16)}::1`

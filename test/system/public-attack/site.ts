@@ -51,7 +51,8 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
         ...args,
       ]),
   });
-  // A real service does not share its CPUs with its clients. Here it comes first, and the stranger last.
+  // A real service does not share its CPUs with its clients, so give it the highest priority here, and the attacker the
+  // lowest.
   const hub = withNiceness(0);
   const place = withNiceness(-10);
   await createBridge(lab, hub);

@@ -1,4 +1,4 @@
-/** `npm run soak -- --of public`: a stranger attacks a public service, and its users must hardly notice. */
+/** `npm run soak -- --of public`: an attacker attacks a public service, and its users must hardly notice. */
 import { ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,12 +17,18 @@ import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
 const BOOT_INTERVAL_MS = 10_000;
-/** A network that keeps the service busy loses its lead over the stranger's networks, so replacements are spaced out. */
+/**
+ * Replacements are spaced out, because a network that keeps the service busy loses its priority over the attacker's
+ * networks.
+ */
 const REPLACEMENT_INTERVAL_MS = 30_000;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its median in the quiet phase a boot or a replacement may take. */
 const DELAY_MS_MAX = 2000;
-/** A purge by size spares the stranger's networks that hold as little as a real user. */
+/**
+ * The largest part of the attacker's storage that may be left after the purge. A purge by size spares those of its
+ * networks that hold as little as a real user.
+ */
 const LEFT_PART_MAX = 0.05;
 /** With `--store etcd`, deleted tokens take room until the next compaction. */
 const COMPACTION_PATIENCE_MS = 180_000;
@@ -35,7 +41,7 @@ interface SoakOptions extends SiteOptions {
   readonly minutes: number;
 }
 
-/** @returns the exit code. */
+/** Runs the soak, and returns the exit code. */
 export async function soakPublic(options: SoakOptions, logs: string, print: Print): Promise<number> {
   const needs = both(etcd35, fleetsNeed);
   if (needs.type === "missing") throw new UsageError(needs.reason);

@@ -1,4 +1,4 @@
-/** The stranger's requests and connections. They never throw, and count their outcomes. */
+/** The attacker's requests and connections. They never throw, and count their outcomes. */
 import { Agent, request } from "node:https";
 import { connect, isIPv6, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
@@ -6,7 +6,7 @@ import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { FORM } from "../attacks/traffic.ts";
 import { HOST, SERVICE_IPV6 } from "./addresses.ts";
 
-/** The cheapest key exchange, so that the stranger leaves the CPU to the service. */
+/** The cheapest key exchange, so that the attacker leaves the CPU to the service. */
 const TLS = { secureContext: createSecureContext({ ecdhCurve: "X25519" }), rejectUnauthorized: false };
 const agent = new Agent({ ...TLS, keepAlive: true, maxSockets: 2, maxFreeSockets: 2 });
 
@@ -22,7 +22,10 @@ export class StrangerClient {
     this.outcomes.set(String(outcome), (this.outcomes.get(String(outcome)) ?? 0) + 1);
   }
 
-  /** @param route Such as `GET /about`. @returns the start of the body, or undefined unless the status is 2xx. */
+  /**
+   * Sends a request. Returns the start of the body, or undefined unless the status is 2xx.
+   * @param route Such as `GET /about`.
+   */
   send(from: string, route: string, body = "", headers = {}): Promise<string | undefined> {
     const [method, path] = route.split(" ");
     const where = { agent, host: getServiceAddress(from), localAddress: from, method, path };

@@ -1,11 +1,11 @@
-/** The stranger's process. It attacks until SIGTERM, and then prints what it has sent and got. */
+/** The attacker's process. It attacks until SIGTERM, and then prints what it has sent and got. */
 import { openSync, readSync } from "node:fs";
 import { StrangerClient } from "./stranger-client.ts";
 import { prepareTactics } from "./tactics.ts";
 
 const BYTES_PER_SECOND = 1_000_000;
 const TICK_MS = 20;
-/** After a stall, the stranger makes up for at most this much time. */
+/** After a stall, the attacker makes up for at most this much time. */
 const CATCH_UP_SECONDS = 0.25;
 
 /** This stays open, because the attack may use up the process's file descriptors. */

@@ -1,4 +1,4 @@
-/** The stranger's mix of traffic. Together, the rates come to more than its bandwidth. */
+/** The attacker's mix of traffic. Together, the rates come to more than its bandwidth. */
 import { randomBytes, randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { isIPv6, type Socket } from "node:net";
@@ -87,7 +87,7 @@ function watch(socket: Socket, token: string): void {
   });
 }
 
-/** Creates the tokens that make requests expensive. @returns the tactics by name. */
+/** Creates the tokens that make requests expensive, and returns the tactics by name. */
 export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Record<string, Tactic>>> {
   const shared: string[] = [];
   const describeFailure = (): string => `the stranger could not prepare: ${[...setup.outcomes].join(" ")}`;

@@ -15,7 +15,7 @@ import { HOST } from "./addresses.ts";
 const SERVICE_URL = `https://${HOST}`;
 /** etcd's random election timeout and its disk writes would otherwise take much of the allowed delay. */
 const STEADY = ["--heartbeat-interval=50", "--election-timeout=500", "--unsafe-no-fsync"];
-/** The numbers of machines start again after this many, because they are part of an address. */
+/** Machine numbers wrap around after this many, because they are part of an address. */
 const NUMBERS = 250;
 
 export interface Bootstrap {
@@ -89,8 +89,9 @@ export class Users {
   }
 
   /**
-   * Destroys the newest follower, which causes no election. Its address rejects connections until the end, so that the
-   * newcomer's surveys do not run into timeouts. @returns the milliseconds from the newcomer's start until it votes.
+   * Destroys the newest follower, which causes no election, and starts a new machine. The old address refuses
+   * connections until the end, so that the newcomer's surveys do not run into timeouts.
+   * @returns the milliseconds from the newcomer's start until it votes.
    */
   async replaceMember(): Promise<number> {
     const metrics = await Promise.all(

@@ -1,4 +1,4 @@
-/** What stands in a recovery's way on the machines themselves, and the way out of each. */
+/** Problems on the machines themselves that block a recovery, and how to get past each of them. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

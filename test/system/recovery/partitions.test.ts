@@ -1,4 +1,7 @@
-/** Silence is not death: members that go on serving while the operator, or the token, says otherwise. */
+/**
+ * A member that does not respond may still be alive. These members keep serving although the operator, or the token,
+ * says that they are gone.
+ */
 import { expect, test } from "vitest";
 import { tokenService } from "#client/http/token-service.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";

@@ -1,4 +1,4 @@
-/** Judges a history. No member is deleted during a run, so every observation must agree with the final list. */
+/** Checks a history. No member is deleted during a run, so every observation must agree with the final list. */
 import { type Entry, type History, type Outage, type TokenHistory, tokenOf } from "./history.ts";
 
 /** A request that began during an outage can fail this much later. It is etcd's request timeout. */

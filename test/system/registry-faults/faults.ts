@@ -69,7 +69,7 @@ function atLeader(site: Site, verb: string, faultOf: (leader: Server) => Fault):
   };
 }
 
-/** Omits `replace`, after which a member behind nginx waits for a minute. */
+/** Returns the faults of a short run. It omits `replace`, after which a member behind nginx waits for a minute. */
 export function shortRound(site: Site, random: Random): Fault[] {
   const { fronts, stores } = site;
   return [
@@ -80,7 +80,10 @@ export function shortRound(site: Site, random: Random): Fault[] {
   ];
 }
 
-/** Every link and every process. The outages come last, so that they cannot excuse what another fault did. */
+/**
+ * Returns a fault for every link and every process. The outages come last, so that they cannot excuse what another
+ * fault did.
+ */
 export function fullRound(site: Site, random: Random): Fault[] {
   const { balancers, fronts, stores } = site;
   const etcds = machinesOf(stores);

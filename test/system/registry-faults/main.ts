@@ -26,7 +26,7 @@ const VIOLATIONS_SHOWN = 10;
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-/** @returns the periods without any front end. */
+/** Injects the faults, and returns the periods without any front end. */
 async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOptions): Promise<Outage[]> {
   const { faultsOf, holdMs } = ROUNDS[length];
   const random = new Random(seed);

@@ -21,7 +21,10 @@ function record(token: TokenHistory, url: string): MemberHistory {
   return member;
 }
 
-/** @param latencyMs The delay before each v2 request. */
+/**
+ * Returns members whose discovery runs in this process.
+ * @param latencyMs The delay before each v2 request.
+ */
 export function simulatedMembers(token: TokenHistory, latencyMs: number): Members {
   return {
     async add() {
@@ -114,7 +117,10 @@ function outcomeOf({ program }: Member, size: number): Promise<Outcome> {
 /** The time of a log line, in the format of etcd 3.4 or of zap. */
 const LOG_TIME = /(?<=^|"ts":")\d{4}-\d\d-\d\d[ T][\d:.]+(?:Z|[+-]\d{4})?/gm;
 
-/** Returns a time of `performance.now()`. On a busy machine, this process notices an exit up to seconds later. */
+/**
+ * Returns the time of the last log line, on the scale of `performance.now()`. On a busy machine, this process only
+ * notices an exit up to seconds later.
+ */
 function lastLoggedAt(output: string): number {
   const time = output.match(LOG_TIME)?.at(-1);
   return time === undefined ? performance.now() : Date.parse(time) - performance.timeOrigin;

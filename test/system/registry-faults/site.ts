@@ -79,7 +79,10 @@ async function openFront(lab: Lab, stores: readonly Server[], machine: Machine):
   return { machine, url, start, program: start() };
 }
 
-/** @throws Error if a server has ended by itself, or does not recover. */
+/**
+ * Waits until all these servers are healthy.
+ * @throws Error if a server has ended by itself, or does not recover.
+ */
 export async function allHealthy(servers: readonly Server[]): Promise<void> {
   for (const { url, program } of servers) {
     await Promise.race([answers(`${url}/health`), program.exited]);

@@ -7,7 +7,7 @@ const OUTAGE_MS_MIN = 3000;
 const INTERVAL_MS = 200;
 const TIMEOUT_MS = 500;
 
-/** Runs until `signal` aborts. @returns the periods in which no member accepted a write. */
+/** Runs until `signal` aborts, and returns the periods in which no member accepted a write. */
 export async function storeOutages(urls: readonly string[], signal: AbortSignal): Promise<Outage[]> {
   const outages: Outage[] = [];
   let last = performance.now();

@@ -1,4 +1,4 @@
-/** Writes to a cluster without a pause, and measures what each event in its life costs. */
+/** Writes to a cluster continuously, and measures how much each event in its lifecycle disrupts the writes. */
 import { join } from "node:path";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
@@ -81,7 +81,8 @@ export class Diary {
   }
 
   /**
-   * Prints the time until the members, the token and DNS agree, the longest time without writes, and a person's commands.
+   * Runs an event, and prints a row with the time until the members, the token and DNS agree, the longest time without
+   * writes, and the commands that an operator had to run.
    * @param act Causes the event, and returns the machines that must then make up the cluster.
    */
   async record(name: string, act: () => Promise<readonly Host[]>): Promise<readonly Host[]> {
@@ -100,7 +101,7 @@ export class Diary {
     return hosts;
   }
 
-  /** @returns the writes so far that any of the members lacks. */
+  /** Returns the writes so far that any of the members lacks. */
   async missingFrom(hosts: readonly Host[]): Promise<readonly Write[]> {
     const { writes } = this;
     const keysOf = (host: Host): Promise<string> =>

@@ -49,7 +49,7 @@ export class Fleet {
   readonly domain: string;
   /** With derived TLS, these are an application's credentials. */
   readonly tls: Tls | undefined;
-  /** etcdctl's variables, which the operator has, and so do all machines unless their TLS is derived. */
+  /** etcdctl's variables. The operator has them, and so do all machines unless their TLS is derived. */
   readonly credentials: Variables;
   /** The commands of `type`, without the secret. */
   readonly typed: string[] = ["quorate new --signed"];
@@ -152,7 +152,10 @@ export class Fleet {
     return `_etcd-${service}${this.tls === undefined ? "" : "-ssl"}._tcp.${this.domain}`;
   }
 
-  /** @param hosts If empty, etcdctl finds the members in DNS. */
+  /**
+   * Runs etcdctl against these machines.
+   * @param hosts If empty, etcdctl finds the members in DNS.
+   */
   etcdctl(hosts: readonly Host[], ...args: readonly string[]): Promise<string> {
     const endpoints =
       hosts.length === 0
@@ -194,7 +197,7 @@ export class Fleet {
     return this.#lab.ok(QUORATE, args, { place: this.hub, env: this.credentials });
   }
 
-  /** One member's own list, which needs neither a quorum nor a password. */
+  /** Returns one member's own member list, which needs neither a quorum nor a password. */
   async members(host: Host): Promise<readonly ListedMember[]> {
     const url = `${this.urlOf(host, 2380)}/members`;
     if (!this.isDerived) return JSON.parse(await this.#curl(url)) as ListedMember[];

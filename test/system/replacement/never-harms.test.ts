@@ -1,4 +1,7 @@
-/** Newcomers meet a cluster in trouble. The tests share the cluster, and each leaves three healthy voting members. */
+/**
+ * New machines must not harm a cluster that has problems. The tests share one cluster, and each leaves it with three
+ * healthy voting members.
+ */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
@@ -15,7 +18,10 @@ import type { Host } from "./host.ts";
 
 const NEEDED = both(etcd35, fleetsNeed);
 const HASTY = "1s";
-/** A rival's new member is silent until its etcd has started. */
+/**
+ * A longer wait before a replacement, because the member that a competing machine has just added is silent until its
+ * etcd has started.
+ */
 const CAREFUL = "10s";
 const FULL = { code: 3, signal: null };
 const COUNTING_DOWN = /no member hears from it; it is replaced after/;

@@ -1,6 +1,6 @@
 /**
- * Runs one cluster of each kind: `npm run soak -- --of replacement` through its whole life, `--of agent` for its numbers,
- * and `--of upkeep` without anybody looking after it.
+ * Runs one cluster of each kind. `npm run soak -- --of replacement` takes it through its whole lifecycle, `--of agent`
+ * takes measurements, and `--of upkeep` leaves it without an operator.
  */
 import { join } from "node:path";
 import { inspect } from "node:util";
@@ -45,7 +45,7 @@ interface SoakOptions {
   readonly seed: number;
 }
 
-/** @returns the exit code, which is 1 if nothing could run. */
+/** Runs the soak, and returns the exit code. It is also 1 if nothing could run. */
 export async function soakReplacement(
   subject: "replacement" | "agent" | "upkeep",
   options: SoakOptions,

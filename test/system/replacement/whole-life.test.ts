@@ -5,7 +5,7 @@ import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
 import { describeLife, liveWholeLife } from "./whole-life.ts";
 
-test("a mixed cluster outlives its founders, grows, shrinks and is recovered three times, with its URL, its DNS name and every write that no recovery gave up", async (context) => {
+test("a mixed cluster keeps its URL, its DNS name and every write that no recovery gave up, while its founders are replaced and it grows, shrinks and is recovered three times", async (context) => {
   const [lab, [[old, etcd], [[node, weed]]]] = openLab(
     context,
     both(both(etcd34, etcd35), both(both(quorateNode, seaweedfs), fleetsNeed)),

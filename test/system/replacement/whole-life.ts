@@ -1,4 +1,4 @@
-/** Takes one cluster through every event of its life, under continuous writes. */
+/** Takes one cluster through every event of its lifecycle, under continuous writes. */
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { must } from "#lib/assert.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
@@ -28,7 +28,7 @@ export interface LifeOptions {
 
 export interface Life {
   readonly acknowledged: number;
-  /** The acknowledged writes that `quorate recover` gave up, and said so. */
+  /** The number of acknowledged writes that `quorate recover` gave up after announcing the loss. */
   readonly announced: number;
   /** The keys of any other acknowledged writes that a member lacks. */
   readonly lost: readonly string[];
@@ -43,7 +43,10 @@ interface Disaster {
 }
 
 const REPLACE_AFTER = "2s";
-/** A machine that joins beside another must not mistake a slow start for a death. A planned change needs no such wait. */
+/**
+ * A long wait before a replacement, so that a machine that joins at the same time as another does not mistake a slow
+ * start for a death. A planned change does not need this wait.
+ */
 const REPLACE_LATE = "5m";
 /** Enough load that the members' databases are behind their logs when they are killed. */
 const BURST_WRITES = 300;
@@ -102,7 +105,7 @@ export async function liveWholeLife(lab: Lab, options: LifeOptions): Promise<Lif
   const [repeated, spare] = await Promise.all([fleet.run(...leave), boot(), staysAway(retired)]);
   match(`${repeated.code} ${repeated.output}`, /^0 .*is not a member/s);
 
-  // This machine believes in the former size when the vacancies appear.
+  // This machine still assumes the former size when the vacancies appear.
   await spare.program.says(WAITS);
   const five = hosts;
   hosts = await diary.record("shrink to 3", async () => {

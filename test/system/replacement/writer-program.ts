@@ -45,7 +45,7 @@ function readNamedFile(variable: string): Buffer | undefined {
   return path === undefined ? undefined : readFileSync(path);
 }
 
-/** `fetch` cannot present a certificate. */
+/** Posts with Node's own client, because `fetch` cannot present a certificate. */
 async function post(url: string, body: object, token: string, timeoutMs: number): Promise<Answer> {
   const headers = token === "" ? {} : { authorization: token };
   const options = { method: "POST", headers, signal: AbortSignal.timeout(timeoutMs), ...tls };
@@ -60,7 +60,7 @@ async function logIn(url: string): Promise<string> {
   return answer.token ?? "";
 }
 
-/** @returns whether the write was acknowledged. */
+/** Sends one write, and returns whether it was acknowledged. */
 async function write(url: string, token: string): Promise<boolean> {
   const { bytes } = load;
   const number = ++count;

@@ -98,7 +98,7 @@ test("a spare with only the old secret replaces a member, and both tokens list i
   expect((await site.readStatus(both)).rotation?.safeSteps).toEqual([]);
   await awaitMembers("m1", "m2", "m4");
 
-  // Now only machines with both secrets can keep the old token true.
+  // From here on, only machines with both secrets can keep the old token up to date.
   await site.kill(4);
   await site.start(5, [fresh], "--discovery-fallback=wait", "--replace-after=30s");
   await awaitMembers("m1", "m2", "m5");

@@ -75,7 +75,7 @@ export class Site {
     return /^quorate\+http:\S+$/m.exec(await this.ok(secrets, ...args))?.[0] ?? "";
   }
 
-  /** Starts three machines, and waits for their first backup. @returns the join URL. */
+  /** Starts three machines, waits for their first backup, and returns the join URL. */
   async found(...flags: string[]): Promise<string> {
     const joinUrl = await this.createJoinUrl(
       [""],

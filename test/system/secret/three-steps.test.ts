@@ -12,7 +12,7 @@ import { FOUNDERS, type Secrets, Site } from "./site.ts";
 
 const PORTS = [2379, 2380, 2384];
 
-/** Issues what a holder of the secret can. @returns the folder. */
+/** Issues a certificate as anybody who has the secret could, and returns its folder. */
 function forge(lab: Lab, site: Site, joinUrl: string, purpose: "peer CA" | "client CA"): string {
   const authority = new DerivedAuthority(requireJoinUrl(joinUrl).key, purpose);
   const hosts = ["127.0.0.1", site.getAddress(1)];

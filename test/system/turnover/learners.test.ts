@@ -113,7 +113,7 @@ exec timeout --foreground -s KILL 1 ${kind.etcd} "$@"
   expect(await fleet.members(good)).not.toContainEqual(expect.objectContaining({ id }));
 });
 
-test.for(KINDS)("%s keeps its place while a snapshot arrives slowly", LONG, async ([, found], context) => {
+test.for(KINDS)("%s keeps its slot while a snapshot arrives slowly", LONG, async ([, found], context) => {
   const { lab, kind, fleet, voters, awaitLearner } = await openVacancy(context, found);
   for (let key = 0; key < 44; key++)
     await fleet.etcdctl(voters, "put", `k${key}`, randomBytes(50_000).toString("hex"));

@@ -28,7 +28,10 @@ export type Reply =
   | { readonly type: "notDone" }
   | { readonly type: "unknown" };
 
-/** Sends a request as a user whose password is the name. If a login is needed, it serves the next request. */
+/**
+ * Sends a request as a user whose password equals the user name. If a login turns out to be needed, the new token is
+ * only used from the next request on.
+ */
 export async function askAs(server: Server, user: string, request: Ask): Promise<Reply> {
   const answer = await server.ask({ ...request, user });
   if (answer.type === "answered") return answer;
@@ -40,7 +43,10 @@ export async function askAs(server: Server, user: string, request: Ask): Promise
   return { type: NEVER_SENT.test(answer.text) ? "notDone" : "unknown" };
 }
 
-/** @param lease The lease for puts, or 0 for no lease. */
+/**
+ * Translates a call of the model to a request.
+ * @param lease The lease for puts, or 0 for no lease.
+ */
 export function requestOf(
   call: Call,
   isSerializable: boolean,
@@ -60,7 +66,10 @@ export function requestOf(
   }
 }
 
-/** @returns undefined if the request had no effect. @throws Error for an unexpected response. */
+/**
+ * Translates a reply to the model's outcome. Returns undefined if the request had no effect.
+ * @throws Error for an unexpected response.
+ */
 export function heard({ rpc, text }: ReturnType<typeof requestOf>, reply: Reply): Outcome | undefined {
   if (reply.type === "answered") return outcomeOf(rpc, reply.message);
   if (reply.type === "refused") throw new Error(`${text} was refused with ${reply.code}: ${reply.text}`);

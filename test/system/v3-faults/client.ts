@@ -73,7 +73,10 @@ export class Client {
     return `${this.#name}-${this.#numbers++}`;
   }
 
-  /** @returns the call's revision, or undefined if it had no effect or an unknown outcome. */
+  /**
+   * Sends one call and records its outcome. Returns the call's revision, or undefined if it had no effect or an unknown
+   * outcome.
+   */
   async call(
     call: Call,
     { mayBeSerializable = false, lease = 0n, user = WRITER }: CallOptions = {},

@@ -10,7 +10,7 @@ const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind =
 export const catchUpEntries = (kind: EtcdBinaries): number => (isOld(kind) ? 5000 : 100);
 export const SNAPSHOT_COUNT = 300;
 
-/** Returns `flagsOf` together with the batch sizes that the seed draws. */
+/** Returns a function that gives a member the flags of `getLoadFlags` and the batch sizes that the seed draws. */
 export function seededFlags(seed: number): (kind: EtcdBinaries) => readonly string[] {
   return (kind) => [...flagsOf(kind), ...drawBatchFlags(kind, seed, "300ms")];
 }

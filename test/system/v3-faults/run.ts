@@ -44,8 +44,9 @@ const WATCHED = ["", ...FOLDERS, LEASED];
 export const OPERATIONS_MIN = 100;
 
 /**
+ * Runs the load while `disturb` runs, and checks the result.
  * @param disturb Starts once auth is enabled. The load continues until it has finished and every kind of operation has
- *   occurred.
+ * occurred.
  * @throws Error if the history is impossible, or the members end up different.
  */
 export async function runV3Faults(
@@ -264,7 +265,10 @@ class Load {
   }
 }
 
-/** @throws Error if the member does not answer, or has not reached the revision. */
+/**
+ * Requests a member's HashKV at a revision.
+ * @throws Error if the member does not respond, or has not reached the revision.
+ */
 async function askHash(server: Server, revision: number): Promise<HashKVResponse> {
   const reply = await askAs(server, ROOT, ask("hashKv", encodeHashKVRequest, { revision }));
   if (reply.type !== "answered") throw new Error(shown(reply));

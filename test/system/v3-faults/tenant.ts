@@ -18,7 +18,7 @@ import type { AnyMember } from "./members.ts";
 export const LEASED = "lease/";
 const TTL_SECONDS = 3;
 const RENEW_MS = 500;
-/** Without a pause, a tenant would spin while all members are down. */
+/** Without a pause, a lease holder would spin while all members are down. */
 const RETRY_MS = 20;
 
 export interface Tenancy {

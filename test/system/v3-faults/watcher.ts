@@ -90,7 +90,10 @@ export class Watcher {
     this.#end.abort();
   }
 
-  /** @param last The newest revision, which the watcher has received. */
+  /**
+   * Returns the runs of events that the watcher has received, for the checker.
+   * @param last The newest revision, which the watcher has received.
+   */
   watched(last: number): readonly Watched[] {
     return this.#stretches.map(({ from, events, until = last }) => ({
       watcher: this.name,

@@ -8,7 +8,10 @@ import { runCtl } from "#tools/ctl/ctl.ts";
 import { Lease } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
-/** @param responses One for each call. @returns the exit code, and both output streams together. */
+/**
+ * Runs ctl, and returns its exit code and both output streams together.
+ * @param responses The server's response to each call.
+ */
 async function ctl(
   line: string,
   responses: (Uint8Array | RpcError)[] = [],

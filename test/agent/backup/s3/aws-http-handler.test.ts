@@ -68,7 +68,7 @@ test("a request to a bucket is repeated after its connection was reset", async (
   expect(count).toBe(2);
 });
 
-/** Sends a request with steps of 100 ms, and reads the whole response. */
+/** Sends a request through a handler whose timeout step is only 100 ms, and reads the whole response. */
 async function fetchQuickly(listener: RequestListener, options: CallOptions): Promise<Buffer> {
   const { hostname, port } = new URL(await serve(listener));
   const request = new HttpRequest({ protocol: "http:", hostname, port: Number(port) });
@@ -76,7 +76,7 @@ async function fetchQuickly(listener: RequestListener, options: CallOptions): Pr
   return bytesOf(response.body as AsyncIterable<Uint8Array>);
 }
 
-test("a download without an end fails at its limit", async () => {
+test("an endless download fails at its size limit", async () => {
   const download = fetchQuickly((_, response) => flood(response), { downloadBytesMax: 1000, steps: 100 });
   await expect(download).rejects.toThrow("the download failed: it is longer than 1000 bytes");
 });
@@ -92,7 +92,7 @@ test("any other response fails if it trickles, or never begins", async () => {
 });
 
 test.for(["AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_CONTAINER_CREDENTIALS_FULL_URI"])(
-  "credentials without an end from %s fail",
+  "an endless response with credentials from %s fails",
   async (variable) => {
     const bucket = await openBucket((_, response) => response.end(), {
       ...NO_KEYS,

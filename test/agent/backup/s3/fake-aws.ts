@@ -28,7 +28,7 @@ export function stubAwsVariables(variables: Readonly<Record<string, string>> = {
   for (const [name, value] of Object.entries({ ...defaults, ...variables })) vi.stubEnv(name, value);
 }
 
-/** @returns the server's URL. */
+/** Starts a server, and returns its URL. */
 export async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener);
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -36,14 +36,14 @@ export async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Sends a body without an end, as fast as the client reads it. */
+/** Sends an endless body, as fast as the client reads it. */
 export function flood(response: ServerResponse, status = 200): void {
   const chunk = Buffer.alloc(64 * 1024, "<Contents><Key>a</Key></Contents>");
   const endless = new Readable({ read: () => endless.push(chunk) });
   pipeline(endless, response.writeHead(status), () => undefined);
 }
 
-/** Sends a body without an end, one byte at a time. */
+/** Sends an endless body, one byte at a time. */
 export function trickle(response: ServerResponse): void {
   const timer = setInterval(() => response.write(" "), 5);
   response.once("close", () => clearInterval(timer)).flushHeaders();

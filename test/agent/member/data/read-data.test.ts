@@ -66,7 +66,7 @@ test("a database without a log is damaged", async () => {
   expect(readData(location)?.damage).toContain("has no log");
 });
 
-test("an interrupted installation of a snapshot and a torn log are no damage", async () => {
+test("an interrupted snapshot installation and a torn log do not count as damage", async () => {
   const { location, db, segment, snapshots } = await storeWithSnapshot();
   renameSync(db, join(snapshots, "0000000000000002.snap.db"));
   writeFileSync(db, await createDatabase([]));
@@ -75,7 +75,7 @@ test("an interrupted installation of a snapshot and a torn log are no damage", a
   expect(readData(location)).not.toHaveProperty("damage");
 });
 
-test("a wrong --wal-dir, or files that are in use, prove no damage", async () => {
+test("a wrong --wal-dir and files that are in use do not count as damage", async () => {
   const files = await storeWithSnapshot();
   expect(() => readData({ ...files.location, walDir: temporaryFolder() })).toThrow("--wal-dir");
   overwrite(files);

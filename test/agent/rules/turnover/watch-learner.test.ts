@@ -45,6 +45,6 @@ test("a learner counts as reached if most of the voters that answer say so", () 
   expect(results).toEqual([false, true, false, true]);
 });
 
-test("a machine steps back for longer after each failure, up to ten minutes", () => {
+test("a machine backs off for longer after each failure, up to ten minutes", () => {
   expect([0, 1, 2, 2000].map(getStepBackMs)).toEqual([0, 15_000, 30_000, 600_000]);
 });

@@ -1,4 +1,7 @@
-/** A destination gets one backup an interval, a failure shows, and a backup on request has every earlier write. */
+/**
+ * A destination gets one backup per interval, a failed backup shows in the status, and a backup on request contains
+ * every earlier write.
+ */
 import type { BackupInfo } from "#agent/backup/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
@@ -30,7 +33,10 @@ export function checkBackupFailure({ world, name }: Host, { getFault }: AgentCon
   );
 }
 
-/** Call it when `quorate backup --now` starts, and its result with each backup that the command prints. */
+/**
+ * Call this when `quorate backup --now` starts. Then call the returned function with each backup that the command
+ * prints.
+ */
 export function watchRequest(world: World): (backup: ListedBackup) => void {
   const acknowledged = new Map(world.clusters.map(({ id, committed }) => [id, committed.write]));
   return ({ name, clusterId }) => {

@@ -20,7 +20,7 @@ export async function checkHealing(world: World): Promise<void> {
     world.note(`not healthy: ${findIllness(world)}`);
     const { leaders } = world;
     const [leader] = leaders;
-    // The fence must end such a split without the operator.
+    // If one of two serving clusters has replaced the other, the fence must end the split without the operator's help.
     if (
       leaders.some((a) =>
         leaders.some((b) => a.data.cluster.recovery?.order.replaces.includes(b.data.cluster.id)),
@@ -43,7 +43,10 @@ export async function checkHealing(world: World): Promise<void> {
   world.check(isHealthy(), "cluster-heals", `${findIllness(world)}`);
 }
 
-/** @returns undefined if one cluster serves at its full size, takes backups, and its token says so. */
+/**
+ * Describes what is still wrong. Returns undefined if one cluster serves at its full size, takes backups, and its token
+ * says so.
+ */
 export function findIllness(world: World): string | undefined {
   const { leaders, hosts, service, size } = world;
   const [leader] = leaders;
@@ -84,7 +87,10 @@ export function findIllness(world: World): string | undefined {
     : undefined;
 }
 
-/** A machine that has left does not return to fetch a backup. */
+/**
+ * Whether any data is left to recover from. A machine that has left does not count, because it does not return to fetch
+ * a backup.
+ */
 function hasData({ hosts }: World): boolean {
   return hosts.some(
     ({ volume, backups }) =>

@@ -1,4 +1,7 @@
-/** Data is moved aside only after an admission or a commit, and the data of a commit is never deleted. */
+/**
+ * Data is moved aside only after the machine has been admitted or a recovery has committed, and the data of a committed
+ * recovery is never deleted.
+ */
 import type { Data } from "../etcd/cluster.ts";
 import { listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";

@@ -3,16 +3,16 @@ import { listVoters } from "../etcd/log.ts";
 import { checkChange, type Sighting } from "./member-changes-are-safe.ts";
 
 interface Command {
-  /** The size of a shrink, or 0 for `quorate leave`. */
+  /** The target size of a shrink, or 0 for `quorate leave`. */
   readonly size: number;
-  /** The size that `quorate leave` has been told, unless it is forced. */
+  /** The cluster size that `quorate leave` must preserve. Undefined if the command is forced. */
   readonly keptSize?: number | undefined;
 }
 
 /** A member that the leader has not heard for this long holds no current copy. */
 const STALE_MS = 2000;
 
-/** @returns the check of each removal that one command sends. */
+/** Returns a function that checks each removal that one command sends. */
 export function watchDeparture(
   { size, keptSize }: Command,
   urgentAtMs: number,

@@ -1,4 +1,7 @@
-/** A member whose disk has recorded an attempt never starts again if that attempt commits, and a visible copy never starts. */
+/**
+ * A member whose disk has recorded an attempt never starts again if that attempt commits. A copy of a disk never starts
+ * if it can be recognised as a copy.
+ */
 import { isReplaced } from "#agent/rules/lineage.ts";
 import type { Host } from "../host.ts";
 

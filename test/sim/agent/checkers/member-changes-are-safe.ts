@@ -1,4 +1,7 @@
-/** A joining machine changes the members under the lock, after a fresh survey, one at a time, and removes only the dead or a stalled learner. */
+/**
+ * A joining machine changes the membership only under the lock, after a fresh survey, and one member at a time. It
+ * removes only dead members and stalled learners.
+ */
 import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
 import { getStallLimitMs } from "#agent/rules/turnover/watch-learner.ts";
 import type { Cluster } from "../etcd/cluster.ts";
@@ -6,7 +9,7 @@ import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";
 import type { Process } from "../process.ts";
 
-/** The truth at the time of a survey. */
+/** The real state of the cluster at the time of a survey. */
 export interface Sighting {
   readonly process: Process;
   readonly atMs: number;
@@ -39,7 +42,10 @@ export function takeSighting(process: Process, leader: EtcdMember): Sighting {
   };
 }
 
-/** @param needsLock False for a learner's promotion or removal in a full cluster. */
+/**
+ * Checks the conditions that every membership change must meet.
+ * @param needsLock False for a learner's promotion or removal while the NOSPACE alarm is raised.
+ */
 export function checkChange({ process, cluster, atMs }: Sighting, needsLock = true): void {
   const { world, place } = process;
   world.check(

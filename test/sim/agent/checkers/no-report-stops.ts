@@ -1,10 +1,16 @@
-/** An agent stops or holds back a voter with intact data only for a real reason, which no message at the service is. */
+/**
+ * An agent stops or holds back a voter with intact data only for a real reason. A message at the service is never such
+ * a reason.
+ */
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 
 const NAME = "no-report-stops";
-/** A member at a new address may wait half a minute for the lock, and its agent may crash meanwhile. */
+/**
+ * How long an agent may take to start its member. A member at a new address may wait half a minute for the lock, and
+ * its agent may crash meanwhile.
+ */
 const START_MS = 75_000;
 
 export function checkKill({ host, data, killDueAtMs }: EtcdMember): void {
@@ -39,7 +45,8 @@ function mayBeDown({ world, volume: { data, state, hasTwin }, member }: Host): b
     return true;
   if (state.attempts.some(({ id }) => world.recoveries.has(id))) return true;
   if (!listVoters(data.cluster.committed).some(({ id }) => id === data.memberId)) return true;
-  // After a split, the side that serves may call a member that has lost its own side.
+  // After a split, the cluster that still serves may call on a member whose own cluster has lost its leader, and stop
+  // it.
   return (
     member?.leader === undefined &&
     world.clusters.some((other) => other !== data.cluster && other.quorumAtMs > data.cluster.quorumAtMs)

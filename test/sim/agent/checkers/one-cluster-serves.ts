@@ -18,7 +18,10 @@ export function checkServing(world: World, cluster: Cluster): void {
   }
 }
 
-/** Called when a recovery commits, so nothing that happens later can excuse it. */
+/**
+ * Records why the recovery could not stop each earlier cluster. It runs when the recovery commits, so that no later
+ * event can serve as an excuse.
+ */
 export function findExcuses(world: World, created: Cluster, recovery: Recovery): void {
   for (const earlier of world.clusters) {
     const excuse =
@@ -29,7 +32,10 @@ export function findExcuses(world: World, created: Cluster, recovery: Recovery):
   }
 }
 
-/** The chosen machine was declared gone, and its commit takes effect only after the recovery that did so. */
+/**
+ * Excuses a late commit: a second recovery has declared the chosen machine gone, and that machine's own commit only
+ * takes effect afterwards.
+ */
 function findLateExcuse({ clusters }: World, earlier: Cluster, created: Cluster): AgentState | undefined {
   if (!earlier.recovery?.order.replaces.includes(created.id)) return undefined;
   const isDeclaredGone = clusters.some(
@@ -84,7 +90,7 @@ function findExcuse(
   return isListKnown ? undefined : "excused split: members unknown";
 }
 
-/** A split that was excused goes on when one of its sides is recovered. */
+/** If a split was excused, the excuse still holds after one of its two clusters has been recovered. */
 function findInheritedExcuse(
   { clusters }: World,
   earlier: Cluster,

@@ -2,7 +2,10 @@
 import { findReplaced } from "#agent/rules/lineage.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 
-/** At a new address, the member must first announce itself, and the new cluster must read that. */
+/**
+ * How long a replaced member may keep running. At a new address it takes longer, because the member must first announce
+ * itself, and the new cluster must read the announcement.
+ */
 const LIMIT_MS = { known: 20_000, moved: 90_000 };
 const reachableSinceMs = new WeakMap<EtcdMember, number>();
 

@@ -28,7 +28,10 @@ export function checkAcceptedReport(world: World, before: Report | undefined, af
   );
 }
 
-/** Checks each report that a machine signs against its own earlier one, and the one on its disk at its start. */
+/**
+ * Checks each report that a machine signs against the previous report that it signed, and against the report that was
+ * on its disk when it started.
+ */
 export function watchReports(host: Host, token: TokenPort): TokenPort {
   const { world, name, volume } = host;
   const post = token.post.bind(token);

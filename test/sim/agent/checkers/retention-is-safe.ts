@@ -1,4 +1,7 @@
-/** Retention removes nothing of another cluster that may go on, nothing that a restore needs, and never the last backup. */
+/**
+ * Retention never removes a backup of another cluster that may still be running, a backup that a restore needs, or the
+ * last backup.
+ */
 import type { Backup } from "../backups.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { Host } from "../host.ts";

@@ -1,10 +1,13 @@
-/** The agents pause one follower of a healthy cluster at a time, keep the history that was asked for, and disarm only with room. */
+/**
+ * The agents defragment one follower of a healthy cluster at a time, keep the history that was configured, and disarm
+ * the NOSPACE alarm only when there is room.
+ */
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import type { Entry } from "../etcd/log.ts";
 import { listVoters } from "../etcd/log.ts";
 
 export const RETENTION_MS = 10_000;
-/** An agent's answers are at most this old when it acts on them, unless it was paused. */
+/** The statuses that an agent has collected are at most this old when it acts on them, unless the agent was paused. */
 const ANSWER_AGE_MS = 15_000;
 
 export function checkCompaction({ host }: EtcdMember, kept: Entry): void {

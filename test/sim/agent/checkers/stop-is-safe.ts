@@ -1,4 +1,7 @@
-/** Whenever a machine says that one more may stop, its cluster keeps a quorum without any one of its voters. */
+/**
+ * Whenever a machine says that it is safe to stop one more machine, its cluster would keep a quorum without any one of
+ * its voters.
+ */
 import type { Readiness } from "#agent/rules/readiness/judge-serving.ts";
 import { isExpected } from "#lib/errors.ts";
 import type { Cluster } from "../etcd/cluster.ts";
@@ -18,7 +21,10 @@ export function keepAskingToStop(world: World, turn = 0): void {
   world.time.after(ASK_EVERY_MS, () => keepAskingToStop(world, turn + 1));
 }
 
-/** A fault that strikes after the question cannot be known, so a member counts if it ran at the question or at the answer. */
+/**
+ * Asks a machine whether a stop is safe, and checks its response. The machine cannot know of a fault that happens after
+ * the request, so a member counts as running if it ran at the time of the request or of the response.
+ */
 export async function askToStop(host: Host): Promise<Readiness | undefined> {
   const { world, agent } = host;
   const askedAtMs = world.time.now;

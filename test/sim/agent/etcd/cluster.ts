@@ -1,4 +1,4 @@
-/** The truth about one cluster, which no machine can see, and a member's data directory. */
+/** The real state of one cluster, which no simulated machine can see, and the model of a member's data directory. */
 import type { FoundedCluster } from "#etcd/members/founding.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
@@ -22,7 +22,7 @@ export class Cluster {
   readonly reachedUrls = new Set<string>();
   /** When each learner was added. */
   readonly addedAtMs = new Map<string, number>();
-  /** When a leader last had a quorum, and when the last outage ended that a survey cannot have missed. */
+  /** When a leader last had a quorum, and when the last outage ended that was too long for a survey to miss. */
   quorumAtMs = 0;
   quorumSinceMs = 0;
   /** Whether a copy of a member's disk has been started, which Raft does not survive in general. */
@@ -51,7 +51,10 @@ export class Cluster {
     this.committed = this.first;
   }
 
-  /** etcd shortens its log only after many entries. From then on, a new member gets a snapshot. */
+  /**
+   * Whether the log is still complete. etcd truncates its log only after many entries, and from then on a new member
+   * gets a snapshot.
+   */
   get keepsWholeLog(): boolean {
     return this.recovery === undefined && this.committed.index < 1000;
   }
@@ -75,9 +78,11 @@ export interface Data {
   /** The last entry that has reached the database file. */
   flushed: Entry;
   writtenAtMs: number;
-  /** The database's file, which only a defragmentation shrinks. */
+  /** The size of the database file, which only a defragmentation shrinks. */
   dbBytes: number;
-  /** Only an inspection or a start finds `deep` damage. Without its `log`, data does not even name its member. */
+  /**
+   * `deep` damage is only found by an inspection or a start. With `log` damage, even the member's ID cannot be read.
+   */
   damage: "light" | "deep" | "log" | undefined;
   isCopy: boolean;
 }

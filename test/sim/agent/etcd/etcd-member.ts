@@ -12,7 +12,7 @@ import { changeMember, type Entry, listVoters } from "./log.ts";
 
 /** For this long after its last contact, a member still claims to lead or to have a leader. */
 const ELECTION_TIMEOUT_MS = 1500;
-/** Two surveys can miss a shorter loss of the quorum. */
+/** Two surveys can miss a loss of quorum that is shorter than this. */
 const NOTICEABLE_MS = 6000;
 /** Every write overwrites a key, so only the history grows. */
 const LIVE_BYTES = 20_480;
@@ -32,12 +32,17 @@ export class EtcdMember implements MemberProcess {
   isDefragmenting = false;
   /** Whether it has just been added, and so knows its peers without a log. */
   isNew = false;
-  /** The end of its start, if a freeze has arrived during it. That attempt may be over before the agent can obey. */
+  /**
+   * Set to the time at which the member finished starting, if a freeze arrived during the start. The agent may kill the
+   * member at that moment, even if the attempt is already over.
+   */
   killDueAtMs: number | undefined;
   readonly #agent: Process;
   readonly #onExit: (exit: MemberExit) => void;
   readonly #received: Record<string, number> = {};
-  /** Like etcd's sum, an entry stays once a call to that learner has succeeded. */
+  /**
+   * The round-trip times to learners. As with etcd's metric, an entry stays once a call to that learner has succeeded.
+   */
   readonly #roundTrips: Record<string, number> = {};
   #snapshotBytes = 0;
   #contactAtMs = 0;
@@ -169,13 +174,16 @@ export class EtcdMember implements MemberProcess {
     return this.isLeader && this.#replicate();
   }
 
-  /** @returns whether the change has been committed. Otherwise it may still be in the log. */
+  /** Proposes a change, and returns whether it has been committed. If not, it may still be in the log. */
   propose(change: Partial<Entry>): boolean {
     this.#append(change);
     return this.#replicate();
   }
 
-  /** @param isTransfer Whether the members vote although they have a leader. */
+  /**
+   * Runs an election.
+   * @param isTransfer Whether this is a leadership transfer, in which members vote although they have a leader.
+   */
   campaign(isTransfer = false): void {
     const { data } = this;
     const peers = this.#listPeers();

@@ -4,13 +4,16 @@ import type { Member } from "#etcd/members/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
-/** It holds the state after its change. A recovered cluster's first entry follows the last entry of its source. */
+/**
+ * An entry holds the whole state after its change. A recovered cluster's first entry follows the last entry of its
+ * source.
+ */
 export interface Entry {
   readonly previous: Entry | undefined;
   readonly term: number;
   readonly index: number;
   readonly revision: number;
-  /** The number of the last client's write, which is unique in a run. */
+  /** The number of the most recent client write, which is unique in a run. */
   readonly write: number;
   /** When that write was appended. */
   readonly writtenAtMs: number;

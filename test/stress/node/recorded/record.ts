@@ -13,7 +13,7 @@ import { Lab } from "#test/support/lab/lab.ts";
 const [LEADER, LEARNER] = ["127.17.0.1", "127.17.0.2"] as const;
 const PORTS = { clientPort: 1779, peerPort: 1780, listenPeerPort: 1781 };
 const peerUrl = (host: string): string => `http://${host}:${PORTS.peerPort}`;
-/** The rest of the preallocated segment is zeros. */
+/** How much of the WAL segment to record. The rest of the preallocated segment is zeros. */
 const WAL_BYTES = 16_384;
 
 type Files = Record<string, Buffer | string | undefined>;

@@ -8,13 +8,19 @@ export interface Flood {
   readonly port?: "peerPort" | "metricsPort" | "tlsPort";
   /** An HTTP route as "METHOD /path?query", or the path of a gRPC method. */
   readonly route: string;
-  /** A whole HTTP request, a gRPC message or a DNS query. @param n The request's number, from 0. */
+  /**
+   * Builds a whole HTTP request, a gRPC message or a DNS query.
+   * @param n The request's number, from 0.
+   */
   readonly request: (victim: Victim, n: number) => Uint8Array;
-  /** A status with which the handler itself may reject this request, because success would disrupt the victim or cannot repeat. */
+  /**
+   * A status with which the handler itself may reject this request, because a success would disrupt the victim or could
+   * not be repeated.
+   */
   readonly refusal?: number | undefined;
-  /** A further status that means "too many requests". etcd's API gives some of these errors the code Unknown. */
+  /** An additional status that means "too many requests". etcd's API gives some of these errors the code Unknown. */
   readonly busy?: number | undefined;
-  /** Whether the response is a stream without an end. The attacker then reconnects several times a second. */
+  /** Whether the response is an endless stream. The attacker then reconnects several times a second. */
   readonly isOpenEnded?: boolean | undefined;
   /** Whether the flood destroys data that other floods need. */
   readonly needsOwnVictim?: boolean | undefined;
@@ -38,7 +44,10 @@ export const PAGE = {
 };
 export const EVENTS = { variant: "events", headers: { Accept: "text/event-stream" }, isOpenEnded: true };
 
-/** In a route, a header or a text body, `{n}` stands for the request's number, and any other `{name}` for a fact of the victim. */
+/**
+ * Builds the floods of a table of routes. In a route, a header or a text body, `{n}` stands for the request's number,
+ * and any other `{name}` for that entry of the victim's `facts`.
+ */
 export function httpFloods(target: Flood["target"], prefix: string, table: HttpTable): Floods {
   const floods = table.map(([route, { variant, headers, body = "", ...options } = {}]): [string, Flood] => {
     const request = ({ facts }: Victim, n: number): Buffer => {

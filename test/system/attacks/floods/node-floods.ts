@@ -45,7 +45,10 @@ const MISSING = { fields: { name: "none", role: "none" }, refusal: Code.failedPr
 const leaderKey = (rev: number) =>
   newLeaderKey({ name: bytes("vote"), key: bytes("vote/1"), rev, lease: LEASE });
 
-/** A method without an entry gets an empty request. A name in brackets adds a further flood of the method. */
+/**
+ * The arguments for each method. A method without an entry gets an empty request. A name in brackets adds another flood
+ * for the same method.
+ */
 const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   "KV/Range": { fields: ALL_KEYS },
   "KV/Range (sorted)": { fields: { ...SORTED, limit: 1 } },
@@ -166,7 +169,10 @@ const CLIENT_ROUTES: HttpTable = [
   ),
 ];
 
-/** A member's own messages could disrupt the cluster by design, so these come from an unknown member in an old term. */
+/**
+ * A real member's messages can disrupt the cluster by design, so these messages come from an unknown member in an old
+ * term.
+ */
 const PEER_ROUTES: HttpTable = [
   ["GET /members", PEER],
   ["GET /version", PEER],
@@ -198,7 +204,10 @@ export const NODE_FLOODS: Floods = {
   ...httpFloods("filled-node", "node peer", PEER_ROUTES),
 };
 
-/** @param path The route in the JSON gateway, or undefined for gRPC. */
+/**
+ * Builds the floods of one method.
+ * @param path The route in the JSON gateway, or undefined for gRPC.
+ */
 function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
   const name = method.path.slice(method.path.lastIndexOf(".") + 1);
   const variants = Object.keys(ARGUMENTS).filter((key) => key.startsWith(`${name} (`));

@@ -3,7 +3,10 @@
 /** Yields the number of bytes to skip, or the delimiter or length of the next text that it needs. */
 type Parser = Generator<{ skip: number } | { until: string } | { take: number }, never, string>;
 
-/** @returns a function that takes each chunk of input, and keeps no view of it. */
+/**
+ * Returns a function that takes each chunk of input. It keeps no reference to the chunk, so the caller may reuse the
+ * buffer.
+ */
 export function responseReader(
   protocol: "http" | "dns",
   onStatus: (status: number) => void,

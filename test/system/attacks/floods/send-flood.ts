@@ -23,7 +23,7 @@ export interface Intensity {
   readonly connections: number;
   /** The most unanswered requests on one connection. */
   readonly depth: number;
-  /** The most requests in all. */
+  /** The most requests in total. */
   readonly requests: number;
 }
 
@@ -56,7 +56,7 @@ interface Channel {
   answeredAt: number;
 }
 
-/** Runs until `stopTraffic`. @returns a tally that keeps growing. */
+/** Sends the flood until `stopTraffic` is called. Returns a tally that keeps being updated. */
 export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally {
   const tally: Tally = { accepted: 0, shed: 0, others: {} };
   const onStatus = (status: number | string): void => {

@@ -117,7 +117,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpen
   [Health.Check.path]: { request: empty },
 };
 
-/** OPT is a record that no question may ask for. */
+/** OPT is a pseudo-record, which no question may ask for. */
 const QUESTION_TYPES = Object.keys(TYPE).filter((type) => type !== "OPT");
 
 const UNLIMITED: Floods = {
@@ -144,7 +144,7 @@ const PUBLIC_REFUSALS: Readonly<Record<string, number>> = {
   ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),
 };
 
-/** Each flood also goes to a service with the limits of `--public`, through the ports that strangers reach. */
+/** Each flood also goes to a service with the limits of `--public`, through the ports that are open to the internet. */
 export const SERVICE_FLOODS: Floods = {
   ...UNLIMITED,
   ...Object.fromEntries(

@@ -19,7 +19,7 @@ const run = (options: object): string =>
   `axe.run(${JSON.stringify({ ...options, preload: false, resultTypes: ["violations"] })}).then(({ violations }) =>
     violations.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => [id, html, failureSummary].join(": "))))`;
 
-/** @returns one line for each violated rule and element, and for a page that scrolls sideways. */
+/** Returns one line for each violated rule and element, and one for a page that scrolls sideways. */
 export async function violationsOf(page: Page): Promise<string[]> {
   const original = page.viewportSize() ?? DESKTOP;
   // Unlike a script element, this is exempt from the page's security policy.

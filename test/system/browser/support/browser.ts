@@ -19,7 +19,10 @@ export const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...
 
 let launched: Promise<Browser> | undefined;
 
-/** @param executablePath The path from `chromiumFound`. */
+/**
+ * Launches the browser, or returns the one that is already running.
+ * @param executablePath The path from `chromiumFound`.
+ */
 export function launch(executablePath: string): Promise<Browser> {
   // The sandbox cannot create namespaces in a container, and the pages are our own.
   launched ??= chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu"] });
@@ -31,7 +34,7 @@ export async function closeBrowser(): Promise<void> {
   launched = undefined;
 }
 
-/** Waits for a headline, which a live update or a navigation brings, and then for the page's style and script. */
+/** Waits until a live update or a navigation shows this headline, and then for the page's style and script. */
 export async function headline(page: Page, text: string): Promise<void> {
   await page.locator("h1", { hasText: text }).waitFor();
   await page.waitForLoadState();

@@ -66,7 +66,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Sign out", "Admin console");
 }
 
-/** @returns the discovery URL of a token with a rejected member. */
+/** Creates several tokens, and returns the discovery URL of one that has rejected a member. */
 async function createTokens(service: Service): Promise<string> {
   const create = async (query: string, names: readonly string[]): Promise<string> => {
     const url = await service.newToken(query);

@@ -39,7 +39,7 @@ interface Painted {
 
 export const SMALL = { width: 320, height: 640 };
 
-/** @returns texts that are too faint, in either scheme, and how wide the page is. */
+/** Returns the texts that are too faint in either colour scheme, and the width of the page. */
 export async function legibilityOf(page: Page): Promise<{ faint: readonly unknown[]; width: number }> {
   const painted: Painted[] = [];
   for (const colorScheme of ["light", "dark"] as const) {

@@ -11,7 +11,10 @@ type Binary = Parameters<typeof startMember>[1];
 
 const POD = "/registry/pods/default/web-1";
 
-/** @param load Runs before the first page is opened. */
+/**
+ * Visits all pages of a node.
+ * @param load Runs before the first page is opened.
+ */
 export async function tourNode(
   { open, take }: Visitor,
   lab: Lab,

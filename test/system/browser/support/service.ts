@@ -11,7 +11,7 @@ import { storeFlags } from "#test/support/test-store.ts";
 export interface Service {
   readonly url: string;
   readonly dataDir: string;
-  /** @returns the discovery URL. */
+  /** Creates a token, and returns its discovery URL. */
   newToken(query: string): Promise<string>;
   /** Registers as etcd does. @param at Determines the member's ID and address. */
   register(discoveryUrl: string, name: string, at: number, address?: string): Promise<void>;

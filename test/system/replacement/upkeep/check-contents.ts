@@ -10,10 +10,13 @@ interface Dump {
 }
 
 /**
- * A write overwrites a large value, and creates a small key of its own in the same transaction. That key outlives every
- * compaction, so it proves the write long after the value is gone.
- * @param output Of DUMP. @param revision The copy must have every write up to this one.
- * @returns how many writes it has checked. @throws Error if one is missing.
+ * Checks that a copy of the data has every acknowledged write. Each write overwrites a large value, and creates a small
+ * key of its own in the same transaction. That key outlives every compaction, so it proves the write long after the
+ * value is gone.
+ * @param output The output of etcdctl with `DUMP`.
+ * @param revision The copy must have every write up to this revision.
+ * @returns how many writes it has checked.
+ * @throws Error if one is missing.
  */
 export function checkContents(
   what: string,

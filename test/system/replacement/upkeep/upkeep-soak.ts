@@ -31,9 +31,11 @@ export interface UpkeepOptions {
 type SoakEvent = readonly [name: string, act: () => Promise<unknown>];
 
 const MIB = 1024 * 1024;
-/** Two minutes of the normal load, which is the most that a compaction leaves, take about a third of this. */
+/** A compaction leaves at most two minutes of the normal load, which takes about a third of this quota. */
 const QUOTA_BYTES = 24 * MIB;
-/** The smaller burst ends at this share of the quota, from which the agents defragment whenever that frees enough. */
+/**
+ * The smaller burst ends at this share of the quota. Above it, the agents defragment whenever that frees enough space.
+ */
 const SMALL_BURST_SHARE = 0.72;
 const WRITE_PAUSE_MS = 500;
 const VALUE_BYTES = 8 * 1024;
@@ -184,7 +186,7 @@ export class UpkeepSoak {
     return Array.from(output.matchAll(/"dbSize":(\d+)/g), ([, bytes]) => Number(bytes));
   }
 
-  /** @returns a function that waits until a machine has logged `text` since this call. */
+  /** Returns a function that waits until a machine has logged `text` since this call. */
   #watchLog(text: string): () => Promise<void> {
     const before = this.#group.countLogged(text);
     return () => waitUntil(`a machine logs "${text}"`, () => this.#group.countLogged(text) > before);
@@ -208,7 +210,7 @@ export class UpkeepSoak {
     await eventually("quorate status finds the cluster healthy", check, POLL_MS, HEALING_MS);
   }
 
-  /** @returns the number of listed backups. */
+  /** Restores every listed backup in a drill, and returns their number. */
   async #drillAll(): Promise<number> {
     const listing = await this.#runOutside(["backup", `--from=${this.#bucket.location}`]);
     const times = listing.match(/^\d{4}-\S+Z/gm) ?? [];
@@ -220,7 +222,7 @@ export class UpkeepSoak {
     return times.length;
   }
 
-  /** @returns the time of the backup that was opened. */
+  /** Restores one backup in a drill, and returns the time of the backup that was opened. */
   async #drill(time: string): Promise<string> {
     const { kind } = this.#options;
     const file = join(this.#lab.dir, "drill.json");

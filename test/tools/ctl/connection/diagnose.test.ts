@@ -16,7 +16,7 @@ const PLAIN = openTlsFiles(NO_TLS);
 // A probe gives up after one second, which a busy machine can exceed.
 beforeEach(() => stopClock("setTimeout", "clearTimeout"));
 
-/** @returns the hint, with HERE instead of the server's address. */
+/** Returns ctl's hint for a server, with HERE instead of the server's address. */
 async function told(
   scheme: string,
   server: Server,

@@ -1,4 +1,4 @@
-/** What doctor makes of the agents' answers, and of their silence. */
+/** Tests doctor's findings for the agents' responses, and for agents that do not respond. */
 import { expect, test } from "vitest";
 import type { DataStatus } from "#agent/rules/machine-status.ts";
 import type { AnsweringMachine, ConnectionFailure, PeerAnswer } from "#agent/rules/machine-survey.ts";
@@ -50,7 +50,11 @@ function createMachine(n: number, more: Partial<AnsweringMachine> = {}): Answeri
   };
 }
 
-/** @param failure The answer at the other machines' agent ports. @param peer The answer at every peer URL. */
+/**
+ * Builds the facts that doctor has gathered.
+ * @param failure The result at the other machines' agent ports.
+ * @param peer The result at every peer URL.
+ */
 function createFacts(
   machines: readonly AnsweringMachine[],
   failure = REFUSED,

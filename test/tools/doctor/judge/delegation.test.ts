@@ -46,7 +46,7 @@ test.for<[string, Partial<DelegationFacts>, string[]]>([
   ["is not served over UDP", { servers: [{ ...SERVER, udp: false }] }, ["name_server_lame"]],
   ["is silent only over IPv6", { servers: [SERVER, { ...SILENT, address: "2001:db8::53" }] }, []],
   ["has a server without an address", { servers: [{ ...SILENT, address: "" }] }, ["name_server_nameless"]],
-])("doctor judges a public zone that %s", ([, facts, codes]) => {
+])("doctor checks a public zone that %s", ([, facts, codes]) => {
   expect(codesOf(judgeDelegation({ ...GOOD, ...facts }, true).findings)).toEqual(codes);
 });
 

@@ -8,7 +8,7 @@ import { newMember } from "#wire/proto/gen/rpc.ts";
 const URL = "http://10.0.0.1:2379";
 const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
 
-/** @returns `CODE: what; fix` */
+/** Returns the finding as `CODE: what; fix`. */
 function findingText(connection: ProbeResult, reason = "", other?: OtherServer): string | undefined {
   const endpoint = {
     url: URL,

@@ -66,7 +66,7 @@ test("the leader is reported even without a member list", () => {
   expect(seen(0n)).toContain("no leader");
 });
 
-/** Judges a cluster of three in which only the given members respond. */
+/** Checks a cluster of three in which only the given members respond. */
 const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
   judgeHealth({
     endpoints: statuses.map((status, at) => {

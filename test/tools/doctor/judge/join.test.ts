@@ -24,7 +24,7 @@ test.each<[JoinRecord["step"] | "unreadable" | undefined, keyof typeof MEMBERS, 
   ["unreadable", "learning", "unchecked step 4"],
   ["unreadable", "voting", ""],
   [undefined, "learning", ""],
-])("doctor judges a join at step %s, with the member %s, as %j", (step, state, expected) => {
+])("doctor assesses a join at step %s, with the member %s, as %j", (step, state, expected) => {
   const joinRecord =
     step === undefined || step === "unreadable" ? step : { step, name: "d", peerUrls, voters: 0 };
   const findings = [...judgeJoin({ joinRecord, members: MEMBERS[state] })];

@@ -47,7 +47,7 @@ test.for<[string, Partial<OutsideFacts>, string[]]>([
   ["shares port 80 with a web server", { challenge: reply(404, "nginx") }, ["port_80_closed"]],
   ["needs no port 80", { challenge: undefined, about: { ...ABOUT, acme: false } }, []],
   ["also serves plain HTTP", { plainHealth: reply(200, "OK") }, ["service_plain_http"]],
-])("doctor judges a public service that %s", ([, facts, codes]) => {
+])("doctor checks a public service that %s", ([, facts, codes]) => {
   expect(codesOf(judgeOutside({ ...GOOD, ...facts }, new Date()).findings)).toEqual(codes);
 });
 
