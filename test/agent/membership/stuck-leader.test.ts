@@ -13,7 +13,10 @@ async function movesWith(
   let leaderId = 1n;
   const moves: string[] = [];
   const stuck = new StuckLeader(() => second * 1000);
-  const moveTo = (id: bigint): Promise<number> => Promise.resolve(moves.push(`${second}:${(leaderId = id)}`));
+  const moveTo = (id: bigint): Promise<number> => {
+    leaderId = id;
+    return Promise.resolve(moves.push(`${second}:${id}`));
+  };
   const answering = new Set([...VOTERS, 4n]);
   for (; second < 60; second++) {
     const error = new EnvironmentError(code, "rejected");

@@ -32,7 +32,8 @@ function adopt(token: FakeService, view: ClusterView, supersedes = false): Promi
 async function start(isLeader = true, given?: FakeService, directory?: string) {
   const token = given ?? new FakeService();
   if (given === undefined) await adopt(token, viewOf("abc"));
-  const [lines, reportLines]: [string[], string[]] = [[], []];
+  const lines: string[] = [];
+  const reportLines: string[] = [];
   let asleep = Promise.withResolvers<{ ms: number; wake: () => void }>();
   const member = {
     token,
@@ -160,7 +161,8 @@ test("a deleted token stays deleted after the service has forgotten it and the m
 
 test("a service that needs a key for a lost token is explained once, with the command that repairs it", async () => {
   const { token, pass, lines } = await start();
-  [token.report, token.postFailure] = [undefined, new RefusedError("key_required", "401")];
+  token.report = undefined;
+  token.postFailure = new RefusedError("key_required", "401");
   await pass(300);
   expect(lines).toEqual([
     expect.stringMatching(/quorate adopt --discovery .* --access-key-file FILE --label team-a`/),

@@ -136,7 +136,8 @@ export class NodeClients {
   }
 
   #change(node: SimNode): void {
-    const { random, world } = { random: this.#world.random, world: this.#world };
+    const world = this.#world;
+    const { random } = world;
     const { members } = node.replica.cluster;
     // Founders are never removed, since the quorum might be lost permanently.
     const others = members.filter(({ name }) => !name.startsWith("founder"));

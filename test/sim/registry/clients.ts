@@ -71,7 +71,9 @@ export class Clients {
   }
 
   async #join(token: Token, n: number): Promise<readonly Member[]> {
-    for (let [isRegistered, wasAcknowledged] = [false, false]; ; ) {
+    let isRegistered = false;
+    let wasAcknowledged = false;
+    for (;;) {
       if (!isRegistered) {
         const result = await this.#register(token, n);
         check(

@@ -91,7 +91,8 @@ export class MemoryEtcd {
     const succeeded = compare.every(
       ({ key, modRevision }) => (this.#pairs.get(key)?.modRevision ?? 0) === modRevision,
     );
-    const [ranges, nested]: [RangeResult[], TxnResult[]] = [[], []];
+    const ranges: RangeResult[] = [];
+    const nested: TxnResult[] = [];
     for (const operation of succeeded ? success : failure) {
       if (operation.type === "range") ranges.push(this.range(operation));
       else if (operation.type === "txn") nested.push(this.#evaluate(operation, writes));

@@ -21,7 +21,8 @@ export async function startTlsCluster(
   const ports = await Promise.all(commands.map(async () => [await freePort(), await freePort()] as const));
   const all = ports.map(([, peerPort], at) => `m${at}=https://127.0.0.1:${peerPort}`).join(",");
   const start = (at: number, own: readonly string[]): TlsMember => {
-    const [[command = "", ...first] = [], [port, peerPort] = [0, 0]] = [commands[at], ports[at]];
+    const [command = "", ...first] = commands[at] ?? [];
+    const [port, peerPort] = ports[at] ?? [0, 0];
     const clients = `127.0.0.1:${port}`;
     const peers = `https://127.0.0.1:${peerPort}`;
     // With both schemes on one address, etcd 3.4 sometimes exits with "RegisterService after Server.Serve".

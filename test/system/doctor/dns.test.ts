@@ -9,7 +9,10 @@ import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { ReportSection } from "#tools/doctor/finding.ts";
 import { containing, QUORATE } from "./examine.ts";
 
-const [PARENT, BIND, KNOT, RESOLVER] = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.53"] as const;
+const PARENT = "192.0.2.1";
+const BIND = "192.0.2.2";
+const KNOT = "192.0.2.3";
+const RESOLVER = "192.0.2.53";
 const SOA = "$TTL 3600\n@ SOA ns.example.com. admin.example.com. 1 3600 600 86400 3600\n";
 
 const child = (ports: readonly number[], address = "127.0.0.1"): string =>

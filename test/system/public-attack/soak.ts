@@ -96,7 +96,7 @@ class PublicSoak {
     const quiet = await this.#useService(Math.min(QUIET_MS_MAX, minutes * 30_000));
 
     const program = [join(import.meta.dirname, "stranger-program.ts")];
-    const stranger = this.#lab.start("stranger", process.execPath, program, {
+    const stranger = this.#lab.start("attacker", process.execPath, program, {
       place: this.#site.strangerMachine,
     });
     this.#print((await stranger.says(/The attack has begun\./))[0]);
@@ -104,7 +104,7 @@ class PublicSoak {
     const attacked = await this.#useService(minutes * 60_000);
     const { code } = await stranger.stop();
     this.#print(stranger.output.slice(mark).trimEnd());
-    if (code !== 0) this.#fail("the stranger did not last until the end");
+    if (code !== 0) this.#fail("the attacker did not last until the end");
 
     this.#compare(quiet, attacked);
     await this.#describeService();
@@ -194,14 +194,14 @@ class PublicSoak {
     const beforeBytes = sumStrangerBytes(networks);
     const checkGone = async (): Promise<string> => {
       const leftBytes = sumStrangerBytes((await this.#site.readStorage()).networks);
-      const result = `The stranger held ${binarySize(beforeBytes)}, and now holds ${binarySize(leftBytes)}.`;
+      const result = `The attacker held ${binarySize(beforeBytes)}, and now holds ${binarySize(leftBytes)}.`;
       ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
       return result;
     };
     this.#print(
       this.#site.store === "sqlite"
         ? await checkGone()
-        : await eventually("the stranger's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS),
+        : await eventually("the attacker's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS),
     );
   }
 }

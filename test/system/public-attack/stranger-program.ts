@@ -55,7 +55,7 @@ function summarize(): string {
     return `  ${name.padEnd(30)}${String(peak).padStart(6)} at once  ${outcomes.toSorted().join(", ")}\n`;
   });
   const cpuPercent = Math.round((user + system) / 1e4 / seconds);
-  return `The stranger sent ${megabytes.toFixed(2)} MB/s, with ${cpuPercent} % of a core.\n${rows.join("")}`;
+  return `The attacker sent ${megabytes.toFixed(2)} MB/s, with ${cpuPercent} % of a core.\n${rows.join("")}`;
 }
 
 setInterval(tick, TICK_MS);

@@ -90,7 +90,7 @@ function watch(socket: Socket, token: string): void {
 /** Creates the tokens that make requests expensive, and returns the tactics by name. */
 export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Record<string, Tactic>>> {
   const shared: string[] = [];
-  const describeFailure = (): string => `the stranger could not prepare: ${[...setup.outcomes].join(" ")}`;
+  const describeFailure = (): string => `the attacker could not prepare: ${[...setup.outcomes].join(" ")}`;
   for (let at = 0; at < SHARED_TOKENS; at++) {
     const token = must(
       await createToken(setup, getStrangerAddress(CREATOR, at), at === 0 ? 9 : 1),

@@ -17,8 +17,8 @@ import { storeOutages } from "./store-outages.ts";
 
 /** A long fault outlasts etcd's 5 s timeout, so a member survives it only if its request moves elsewhere. */
 const ROUNDS = {
-  short: { faultsOf: shortRound, holdMs: 1500 },
-  long: { faultsOf: fullRound, holdMs: 5500 },
+  short: { drawFaults: shortRound, holdMs: 1500 },
+  long: { drawFaults: fullRound, holdMs: 5500 },
 };
 const BETWEEN_FAULTS_MS = 700;
 const VIOLATIONS_SHOWN = 10;
@@ -28,11 +28,11 @@ const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** Injects the faults, and returns the periods without any front end. */
 async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOptions): Promise<Outage[]> {
-  const { faultsOf, holdMs } = ROUNDS[length];
+  const { drawFaults, holdMs } = ROUNDS[length];
   const random = new Random(seed);
   const outages: Outage[] = [];
   do {
-    for (const fault of faultsOf(site, random)) {
+    for (const fault of drawFaults(site, random)) {
       await pause(BETWEEN_FAULTS_MS);
       const from = performance.now();
       print(`${seconds(from)}: ${fault.name}`);

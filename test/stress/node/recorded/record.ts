@@ -10,7 +10,8 @@ import { agreedVersion, etcdctl, type Member, READY, startMember } from "#test/s
 import { Lab } from "#test/support/lab/lab.ts";
 
 /** The replaying node dials these addresses, so no other test may use them. */
-const [LEADER, LEARNER] = ["127.17.0.1", "127.17.0.2"] as const;
+const LEADER = "127.17.0.1";
+const LEARNER = "127.17.0.2";
 const PORTS = { clientPort: 1779, peerPort: 1780, listenPeerPort: 1781 };
 const peerUrl = (host: string): string => `http://${host}:${PORTS.peerPort}`;
 /** How much of the WAL segment to record. The rest of the preallocated segment is zeros. */

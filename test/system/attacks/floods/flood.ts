@@ -17,7 +17,7 @@ export interface Flood {
    * A status with which the handler itself may reject this request, because a success would disrupt the victim or could
    * not be repeated.
    */
-  readonly refusal?: number | undefined;
+  readonly rejection?: number | undefined;
   /** An additional status that means "too many requests". etcd's API gives some of these errors the code Unknown. */
   readonly busy?: number | undefined;
   /** Whether the response is an endless stream. The attacker then reconnects several times a second. */
@@ -28,7 +28,7 @@ export interface Flood {
 
 export type Floods = Readonly<Record<string, Flood>>;
 
-export interface HttpOptions extends Pick<Flood, "port" | "refusal" | "busy" | "isOpenEnded"> {
+export interface HttpOptions extends Pick<Flood, "port" | "rejection" | "busy" | "isOpenEnded"> {
   /** Distinguishes floods of one route in their names. */
   readonly variant?: string;
   readonly headers?: Readonly<Record<string, string>>;

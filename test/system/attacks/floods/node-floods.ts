@@ -24,7 +24,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 interface Arguments extends Pick<Flood, "needsOwnVictim"> {
   readonly fields?: Fields | ((facts: Facts, n: number) => Fields);
-  readonly refusal?: Code;
+  readonly rejection?: Code;
 }
 
 const KEYS = 10_000;
@@ -40,8 +40,8 @@ const SORTED = { ...ALL_KEYS, sortTarget: 4, sortOrder: 2 };
 const COUNT = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ ...ALL_KEYS, countOnly: true }) });
 const USER = { name: "user", password: "password" };
 const PERMISSION = { name: "role", perm: newPermission(ALL_KEYS) };
-const NO_MEMBER = { fields: { id: 1n }, refusal: Code.notFound };
-const MISSING = { fields: { name: "none", role: "none" }, refusal: Code.failedPrecondition };
+const NO_MEMBER = { fields: { id: 1n }, rejection: Code.notFound };
+const MISSING = { fields: { name: "none", role: "none" }, rejection: Code.failedPrecondition };
 const leaderKey = (rev: number) =>
   newLeaderKey({ name: bytes("vote"), key: bytes("vote/1"), rev, lease: LEASE });
 
@@ -65,16 +65,16 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
       success: [rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: bytes("txn") }) })],
     },
   },
-  "KV/Compact": { fields: (_, n) => ({ revision: n + 1 }), refusal: Code.outOfRange, needsOwnVictim: true },
+  "KV/Compact": { fields: (_, n) => ({ revision: n + 1 }), rejection: Code.outOfRange, needsOwnVictim: true },
   "Watch/Watch": { fields: { createRequest: rpc.newWatchCreateRequest({ ...ALL_KEYS, startRevision: 1 }) } },
   "Lease/LeaseGrant": { fields: { ttl: 3600 } },
-  "Lease/LeaseRevoke": { fields: { id: 2n }, refusal: Code.notFound },
+  "Lease/LeaseRevoke": { fields: { id: 2n }, rejection: Code.notFound },
   "Lease/LeaseKeepAlive": { fields: { id: LEASE } },
   "Lease/LeaseTimeToLive": { fields: { id: LEASE, keys: true } },
   // These requests would change the cluster, so they name an invalid member or repeat its state.
   "Cluster/MemberAdd": {
     fields: ({ peerUrl }) => ({ peerUrls: [peerUrl], isLearner: true }),
-    refusal: Code.failedPrecondition,
+    rejection: Code.failedPrecondition,
   },
   "Cluster/MemberRemove": NO_MEMBER,
   "Cluster/MemberUpdate": {
@@ -83,17 +83,17 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   "Cluster/MemberList": { fields: { linearizable: true } },
   "Cluster/MemberPromote": NO_MEMBER,
   "Maintenance/MoveLeader": { fields: ({ member }) => ({ targetId: BigInt(member ?? 0) }) },
-  "Maintenance/Downgrade": { fields: { version: "3.0" }, refusal: Code.invalidArgument },
+  "Maintenance/Downgrade": { fields: { version: "3.0" }, rejection: Code.invalidArgument },
   // The victim has no root user, so authentication stays off.
-  "Auth/AuthEnable": { refusal: Code.failedPrecondition },
-  "Auth/Authenticate": { fields: USER, refusal: Code.failedPrecondition },
-  "Auth/UserAdd": { fields: USER, refusal: Code.failedPrecondition },
+  "Auth/AuthEnable": { rejection: Code.failedPrecondition },
+  "Auth/Authenticate": { fields: USER, rejection: Code.failedPrecondition },
+  "Auth/UserAdd": { fields: USER, rejection: Code.failedPrecondition },
   "Auth/UserGet": { fields: USER },
   "Auth/UserDelete": MISSING,
   "Auth/UserChangePassword": { fields: USER },
   "Auth/UserGrantRole": { fields: { user: "user", role: "role" } },
   "Auth/UserRevokeRole": MISSING,
-  "Auth/RoleAdd": { fields: (_, n) => ({ name: `role${n}` }), refusal: Code.failedPrecondition },
+  "Auth/RoleAdd": { fields: (_, n) => ({ name: `role${n}` }), rejection: Code.failedPrecondition },
   "Auth/RoleGet": { fields: { role: "role" } },
   "Auth/RoleDelete": MISSING,
   "Auth/RoleGrantPermission": { fields: PERMISSION },
@@ -134,24 +134,24 @@ const CLIENT_ROUTES: HttpTable = [
   ["GET /v2/keys/many?wait=true&recursive=true&stream=true", { isOpenEnded: true }],
   ["PUT /v2/keys/put", { body: "value=v&ttl=1000" }],
   ["POST /v2/keys/queue", { body: "value=v" }],
-  ["DELETE /v2/keys/none?recursive=true", { refusal: 404 }],
+  ["DELETE /v2/keys/none?recursive=true", { rejection: 404 }],
   ["GET /v2/members"],
-  ["POST /v2/members", { body: '{"peerURLs":["{peerUrl}"]}', headers: JSON_BODY, refusal: 409 }],
-  ["PUT /v2/members/1", { body: '{"peerURLs":["http://a.test:1"]}', headers: JSON_BODY, refusal: 404 }],
-  ["DELETE /v2/members/1", { refusal: 404 }],
+  ["POST /v2/members", { body: '{"peerURLs":["{peerUrl}"]}', headers: JSON_BODY, rejection: 409 }],
+  ["PUT /v2/members/1", { body: '{"peerURLs":["http://a.test:1"]}', headers: JSON_BODY, rejection: 404 }],
+  ["DELETE /v2/members/1", { rejection: 404 }],
   ["GET /v2/machines"],
   ["GET /v2/stats/self"],
   ["GET /v2/stats/leader"],
   ["GET /v2/stats/store"],
   ["GET /v2/auth/users"],
-  ["PUT /v2/auth/users/user", { body: '{"user":"user","password":"{n}"}', refusal: 409 }],
-  ["DELETE /v2/auth/users/none", { refusal: 404 }],
+  ["PUT /v2/auth/users/user", { body: '{"user":"user","password":"{n}"}', rejection: 409 }],
+  ["DELETE /v2/auth/users/none", { rejection: 404 }],
   ["GET /v2/auth/roles"],
-  ["PUT /v2/auth/roles/role", { body: '{"role":"role"}', refusal: 409 }],
-  ["DELETE /v2/auth/roles/none", { refusal: 404 }],
+  ["PUT /v2/auth/roles/role", { body: '{"role":"role"}', rejection: 409 }],
+  ["DELETE /v2/auth/roles/none", { rejection: 404 }],
   ["GET /v2/auth/enable"],
-  ["PUT /v2/auth/enable", { refusal: 409 }],
-  ["DELETE /v2/auth/enable", { refusal: 409 }],
+  ["PUT /v2/auth/enable", { rejection: 409 }],
+  ["DELETE /v2/auth/enable", { rejection: 409 }],
   ["GET /ui/"],
   ["GET /ui/", EVENTS],
   ["GET /ui/keys?folder=many/"],
@@ -159,7 +159,7 @@ const CLIENT_ROUTES: HttpTable = [
   ["POST /ui/keys", { body: "key=ui{n}&revision=0&value=v", headers: ORIGIN }],
   ["GET /ui/v2?folder=/many/"],
   ["POST /ui/v2", { body: "key=/ui/{n}&revision=0&value=v", headers: ORIGIN }],
-  ["POST /ui/sign-in", { body: "name=user&password=password", headers: ORIGIN, refusal: 401 }],
+  ["POST /ui/sign-in", { body: "name=user&password=password", headers: ORIGIN, rejection: 401 }],
   ["POST /ui/sign-out", { body: "a=b", headers: ORIGIN }],
   [`GET /ui/assets/${assetName("page.css")}`],
   ["GET /ui/docs/"],
@@ -179,7 +179,7 @@ const PEER_ROUTES: HttpTable = [
   ["GET /downgrade/enabled", PEER],
   ["GET /quorate/status", PEER],
   ["GET /members/hashkv", { ...PEER, body: "{}", busy: 500 }],
-  ["POST /members/promote/1", { ...PEER, refusal: 404 }],
+  ["POST /members/promote/1", { ...PEER, rejection: 404 }],
   ["POST /leases", { ...PEER, body: rpc.encodeLeaseKeepAliveRequest({ id: LEASE }) }],
   [
     "POST /leases/internal",
@@ -187,14 +187,14 @@ const PEER_ROUTES: HttpTable = [
   ],
   [
     "POST /raft",
-    { ...PEER, body: encodeMessage(message(MessageType.heartbeatResp, 1n, 2n, 1)), refusal: 500 },
+    { ...PEER, body: encodeMessage(message(MessageType.heartbeatResp, 1n, 2n, 1)), rejection: 500 },
   ],
-  ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), refusal: 400 }],
+  ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), rejection: 400 }],
   [`GET ${SNAPSHOT_PATHS.sqlite}`, PEER],
-  [`POST ${SNAPSHOT_PATHS.sqlite}`, { ...PEER, body: Buffer.alloc(8), refusal: 400 }],
+  [`POST ${SNAPSHOT_PATHS.sqlite}`, { ...PEER, body: Buffer.alloc(8), rejection: 400 }],
   ["GET /raft/probing", PEER],
-  ["GET /raft/stream/message/1", { ...PEER, refusal: 404 }],
-  ["GET /raft/stream/msgapp/1", { ...PEER, refusal: 404 }],
+  ["GET /raft/stream/message/1", { ...PEER, rejection: 404 }],
+  ["GET /raft/stream/msgapp/1", { ...PEER, rejection: 404 }],
 ];
 
 export const NODE_FLOODS: Floods = {
@@ -212,7 +212,7 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
   const name = method.path.slice(method.path.lastIndexOf(".") + 1);
   const variants = Object.keys(ARGUMENTS).filter((key) => key.startsWith(`${name} (`));
   return [name, ...variants].map((key) => {
-    const { fields = {}, refusal, needsOwnVictim } = ARGUMENTS[key] ?? {};
+    const { fields = {}, rejection, needsOwnVictim } = ARGUMENTS[key] ?? {};
     const fieldsOf = ({ facts }: Victim, n: number): Fields =>
       typeof fields === "function" ? fields(facts, n) : fields;
     const busy = QUEUED.test(name) ? Code.unknown : undefined;
@@ -221,7 +221,7 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
       const request = (victim: Victim, n: number) => encode(method, fieldsOf(victim, n));
       return [
         `node grpc ${key}`,
-        { ...common, protocol: "grpc", route: method.path, request, refusal, busy },
+        { ...common, protocol: "grpc", route: method.path, request, rejection, busy },
       ];
     }
     const route = `POST ${path}`;
@@ -232,7 +232,7 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
       protocol: "http",
       route,
       request,
-      refusal: refusal && httpStatusOf(refusal),
+      rejection: rejection && httpStatusOf(rejection),
       busy: busy && httpStatusOf(busy),
     } as const;
     return [`node json ${path}${key.slice(name.length)}`, flood];

@@ -87,12 +87,12 @@ export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally
 }
 
 function kindOf(
-  { protocol, refusal, busy }: Flood,
+  { protocol, rejection, busy }: Flood,
   status: number | string,
 ): "accepted" | "shed" | undefined {
   // REFUSED_STREAM is the response to a call beyond --client-limit.
   if (typeof status === "string") return status === "stream reset (7)" ? "shed" : undefined;
-  if (status === refusal || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
+  if (status === rejection || (protocol === "http" ? status < 400 : status === RCODE.NOERROR))
     return "accepted";
   return status === busy || SHED[protocol].includes(status) ? "shed" : undefined;
 }

@@ -30,7 +30,7 @@ const ROUTES: HttpTable = [
     { variant: "idempotent", headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } },
   ],
   ["POST /new", { body: `size=3&label=flood&${DECLARED}` }],
-  ["POST /new", { variant: "invalid escapes", body: "%ff&".repeat(16_000), refusal: 400 }],
+  ["POST /new", { variant: "invalid escapes", body: "%ff&".repeat(16_000), rejection: 400 }],
   ["GET /new", PAGE],
   ["GET /health"],
   ["GET /readyz"],
@@ -51,20 +51,20 @@ const ROUTES: HttpTable = [
   ["POST /admin/storage/purge?newer-than=1h", ADMIN],
   ["GET /admin/tokens/{token}", ADMIN],
   ["PATCH /admin/tokens/{token}?extend=1h", ADMIN],
-  [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, refusal: 404 }],
-  ["GET /admin", { refusal: 401 }],
+  [`DELETE /admin/tokens/${NO_TOKEN}`, { ...ADMIN, rejection: 404 }],
+  ["GET /admin", { rejection: 401 }],
   ["GET /admin", { ...SESSION, variant: "overview" }],
   [
     "GET /admin",
     {
       variant: "hostile cookie",
       headers: { Cookie: `quorate-console=${"%ffa".repeat(3900)}` },
-      refusal: 401,
+      rejection: 401,
     },
   ],
-  ["POST /admin/sign-in", { headers: { "Sec-Fetch-Site": "same-origin" }, body: "key={n}", refusal: 401 }],
+  ["POST /admin/sign-in", { headers: { "Sec-Fetch-Site": "same-origin" }, body: "key={n}", rejection: 401 }],
   ["GET /admin/list?deleted", SESSION],
-  ["GET /admin/token?extended&id={n}", { ...SESSION, refusal: 404 }],
+  ["GET /admin/token?extended&id={n}", { ...SESSION, rejection: 404 }],
   ["GET /{token}?sorted=true"],
   ["GET /{token}", PAGE],
   ["GET /{token}", EVENTS],
@@ -77,10 +77,10 @@ const ROUTES: HttpTable = [
   ["GET /{signed}?signed"],
   ["POST /{signed}?signed", { body: "{descriptor}", headers: { "Content-Type": "application/json" } }],
   // A token has room for a limited number of members.
-  ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", refusal: 403 }],
+  ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", rejection: 403 }],
   ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
-  ["DELETE /{token}/fff", { refusal: 404 }],
-  [`DELETE /${NO_TOKEN}`, { refusal: 404 }],
+  ["DELETE /{token}/fff", { rejection: 404 }],
+  [`DELETE /${NO_TOKEN}`, { rejection: 404 }],
 ];
 
 const members = (token = "") => ({
@@ -88,9 +88,9 @@ const members = (token = "") => ({
   rangeEnd: Buffer.from(`/_etcd/registry/${token}/members0`),
 });
 const empty = (): Uint8Array => Buffer.alloc(0);
-const REFUSED = { request: empty, refusal: Code.permissionDenied };
+const REFUSED = { request: empty, rejection: Code.permissionDenied };
 
-const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpenEnded">>> = {
+const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOpenEnded">>> = {
   [rpc.KV.Range.path]: {
     request: ({ facts }) => rpc.encodeRangeRequest(rpc.newRangeRequest(members(facts["token"]))),
   },
@@ -101,7 +101,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpen
         rpc.newPutRequest({ key, value: Buffer.from(`m${n}=http://m${n}.test:2380`) }),
       );
     },
-    refusal: Code.failedPrecondition,
+    rejection: Code.failedPrecondition,
   },
   [rpc.KV.DeleteRange.path]: REFUSED,
   [rpc.KV.Txn.path]: REFUSED,
@@ -113,7 +113,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "refusal" | "isOpen
     },
     isOpenEnded: true,
   },
-  [rpc.Auth.Authenticate.path]: { request: empty, refusal: Code.failedPrecondition },
+  [rpc.Auth.Authenticate.path]: { request: empty, rejection: Code.failedPrecondition },
   [Health.Check.path]: { request: empty },
 };
 
@@ -154,7 +154,7 @@ export const SERVICE_FLOODS: Floods = {
         ...flood,
         target: "filled-public",
         ...((flood.protocol === "http" || flood.protocol === "grpc") && { port: "tlsPort" }),
-        refusal: PUBLIC_REFUSALS[name] ?? flood.refusal,
+        rejection: PUBLIC_REFUSALS[name] ?? flood.rejection,
       },
     ]),
   ),
@@ -176,13 +176,13 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
       questions: [{ type: (type in TYPE ? type : "SRV") as "SRV", name: nameOf(victim, n) }],
       authorities: type === "IXFR" ? [soaOf(victim)] : [],
     });
-  const refusal =
+  const rejection =
     type === "unknown names"
       ? RCODE.NXDOMAIN
       : type === "AXFR" && protocol === "udp"
         ? RCODE.FORMERR
         : undefined;
-  return { target: "filled-service", protocol, route: type, request, refusal };
+  return { target: "filled-service", protocol, route: type, request, rejection };
 }
 
 /** Creates many small tokens, a large one, a signed one, and empty ones for registrations. */
