@@ -53,7 +53,7 @@ export class EtcdClient {
   }
 
   /** Reads `/metrics` of the member in use. @throws EnvironmentError peer_unreachable */
-  async metricsPage(timeoutMs: number): Promise<string> {
+  async fetchMetrics(timeoutMs: number): Promise<string> {
     const url = this.endpoint ?? "";
     const target = dialTarget(url);
     const source = this.#tls;

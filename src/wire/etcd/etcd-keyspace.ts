@@ -25,7 +25,7 @@ const QUOTA_METRIC = /^etcd_server_quota_backend_bytes (\S+)$/m;
 const QUOTA_KEPT_MS = 60_000;
 const READ_ONLY_TXN = { ...rpc.KV.Txn, isRepeatable: true };
 
-type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdClient, "metricsPage">>;
+type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdClient, "fetchMetrics">>;
 
 export class EtcdKeyspace implements Keyspace {
   readonly #client: Client;
@@ -97,7 +97,7 @@ export class EtcdKeyspace implements Keyspace {
     if (status.dbSizeQuota > 0) return { used, capacity: status.dbSizeQuota };
     // Before etcd 3.6, only the metrics have the quota.
     if (this.#quota === undefined || performance.now() > this.#quota.until) {
-      const page = await this.#client.metricsPage?.(timeoutMs).catch(() => undefined);
+      const page = await this.#client.fetchMetrics?.(timeoutMs).catch(() => undefined);
       const bytes = Number(QUOTA_METRIC.exec(page ?? "")?.[1]);
       this.#quota = {
         bytes: bytes > 0 ? bytes : this.#quota?.bytes,

@@ -99,7 +99,7 @@ export class GrpcCall
         served.metrics.started();
       }
       if (timeoutMs === 0) {
-        this.expired();
+        this.expire();
         return;
       }
       this.#host.deadlines.add(this);
@@ -182,7 +182,7 @@ export class GrpcCall
     this.#lose(RPC_ERRORS.canceled);
   }
 
-  expired(): void {
+  expire(): void {
     if (this.#isHandled) return;
     // The status does not wait for pending compression.
     this.#compressing = undefined;

@@ -5,7 +5,7 @@
 export interface Expiring {
   /** A `performance.now()` value, in milliseconds. */
   readonly deadline: number | undefined;
-  expired(): void;
+  expire(): void;
 }
 
 /** The resolution of deadlines. */
@@ -43,7 +43,7 @@ export class CallDeadlines {
       const due = this.#byTick.get(this.#tick);
       if (due === undefined) continue;
       this.#byTick.delete(this.#tick);
-      for (const expiring of due) expiring.expired();
+      for (const expiring of due) expiring.expire();
     }
     if (this.#byTick.size > 0) return;
     clearInterval(this.#timer);

@@ -41,7 +41,7 @@ export class SearchIndex {
   });
 
   /** Indexes Markdown sources by page name. It lets other work run after each section. */
-  static async of(documents: ReadonlyMap<string, Buffer>): Promise<SearchIndex> {
+  static async build(documents: ReadonlyMap<string, Buffer>): Promise<SearchIndex> {
     const index = new SearchIndex();
     for (const [page, source] of documents) {
       // The index page only repeats the titles of the others.

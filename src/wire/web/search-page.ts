@@ -42,7 +42,7 @@ export class SearchPage {
   }
 
   async #find(query: string, lane: Lane): Promise<Hit[]> {
-    this.#index ??= SearchIndex.of(DOCUMENTS);
+    this.#index ??= SearchIndex.build(DOCUMENTS);
     const index = await this.#index;
     this.#expiry ??= setTimeout(() => {
       this.#index = undefined;

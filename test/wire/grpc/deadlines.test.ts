@@ -11,8 +11,8 @@ afterEach(() => {
 test("call deadlines expire on time, and a deleted deadline never expires", () => {
   const deadlines = new CallDeadlines();
   const ended: string[] = [];
-  const add = (name: string, ms: number): { readonly deadline: number; expired(): void } => {
-    const call = { deadline: performance.now() + ms, expired: () => void ended.push(name) };
+  const add = (name: string, ms: number): { readonly deadline: number; expire(): void } => {
+    const call = { deadline: performance.now() + ms, expire: () => void ended.push(name) };
     deadlines.add(call);
     return call;
   };
@@ -39,7 +39,7 @@ test("a call that is added after its deadline still expires", () => {
   const deadlines = new CallDeadlines();
   const ended: string[] = [];
   const add = (name: string, deadline: number): void =>
-    deadlines.add({ deadline, expired: () => void ended.push(name) });
+    deadlines.add({ deadline, expire: () => void ended.push(name) });
   const before = performance.now() + 1;
   vi.advanceTimersByTime(100);
   add("the first", before);

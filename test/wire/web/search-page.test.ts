@@ -16,8 +16,8 @@ const SMALL = new Map([["a", Buffer.from("# A\n\nshown <b>\n\n<!-- test: hidden 
 
 /** Makes each search page build a small index. */
 function spyOnBuilds() {
-  const build = SearchIndex.of.bind(SearchIndex);
-  const builds = vi.spyOn(SearchIndex, "of").mockImplementation(() => build(SMALL));
+  const build = SearchIndex.build.bind(SearchIndex);
+  const builds = vi.spyOn(SearchIndex, "build").mockImplementation(() => build(SMALL));
   onTestFinished(() => builds.mockRestore());
   return builds;
 }
@@ -81,7 +81,7 @@ test("building the search index lets other work run", async () => {
     next = setImmediate(count);
   };
   let next = setImmediate(count);
-  await SearchIndex.of(DOCUMENTS);
+  await SearchIndex.build(DOCUMENTS);
   clearImmediate(next);
   expect(turns).toBeGreaterThan(DOCUMENTS.size);
 });
