@@ -42,7 +42,10 @@ function encodeSingle({ type, nodeId }: ConfChangeSingle): Uint8Array {
   return writer.take();
 }
 
-/** Absent fields read as 0, and unknown fields are skipped. @throws RefusedError malformed_message */
+/**
+ * Decodes a ConfChange. Absent fields read as 0, and unknown fields are skipped.
+ * @throws RefusedError malformed_message
+ */
 export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
   const reader = new Reader(data, "membership change");
   let id = 0n;
@@ -59,7 +62,10 @@ export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
   return { version: 1, id, type, nodeId, context };
 }
 
-/** Empty data is the change that leaves a joint configuration. @throws RefusedError malformed_message */
+/**
+ * Decodes a ConfChangeV2. Empty data is the change that leaves a joint configuration.
+ * @throws RefusedError malformed_message
+ */
 export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
   const reader = new Reader(data, "membership change");
   let transition: ConfChangeTransition = "auto";

@@ -12,7 +12,7 @@ export interface ConfState {
   readonly voters: readonly bigint[];
   /** The voters of the outgoing half; empty unless the configuration is joint. */
   readonly votersOutgoing: readonly bigint[];
-  /** Members that receive the log but have no vote. Never voters of either half at the same time. */
+  /** Members that receive the log but have no vote. A learner is never also a voter in either half. */
   readonly learners: readonly bigint[];
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly bigint[];
@@ -29,15 +29,16 @@ export const EMPTY_CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** Both halves must agree on everything (thesis §4.3). */
+/** Whether the configuration is joint, so that both halves must agree on everything (thesis §4.3). */
 export const isJoint = (config: ConfState): boolean => config.votersOutgoing.length > 0;
 
 /** Raft ignores `updateNode`. etcd uses its context to carry a member's new URLs. */
 export type ConfChangeType = "addNode" | "removeNode" | "updateNode" | "addLearnerNode";
 
 /**
- * How a ConfChangeV2 is carried out. `auto`: directly if it has at most one change, else jointly and left
- * automatically. `jointImplicit`: jointly, left automatically. `jointExplicit`: jointly, left by an empty ConfChangeV2.
+ * How a ConfChangeV2 is carried out. With `jointImplicit`, it enters a joint configuration, which is left
+ * automatically. With `jointExplicit`, an empty ConfChangeV2 must be proposed to leave it. With `auto`, a single change
+ * is applied directly, and several are treated like `jointImplicit`.
  */
 export type ConfChangeTransition = "auto" | "jointImplicit" | "jointExplicit";
 
@@ -70,7 +71,7 @@ const NO_CONTEXT = new Uint8Array(0);
 /** The change that leaves a joint configuration. The leader proposes it if `autoLeave` is set. */
 export const LEAVE_JOINT: ConfChangeV2 = { version: 2, transition: "auto", changes: [], context: NO_CONTEXT };
 
-/** The request id is 0, as in the entries that no client waits for. */
+/** Creates a change with request id 0, which marks an entry that no client is waiting for. */
 export function confChangeV1(
   type: ConfChangeType,
   nodeId: bigint,
@@ -87,7 +88,7 @@ export function confChangeV2(
   return { version: 2, transition, changes, context };
 }
 
-/** The same change in the newer form. */
+/** Converts a change to the newer form. */
 export function asV2(change: ConfChange): ConfChangeV2 {
   if (change.version === 2) return change;
   return confChangeV2([{ type: change.type, nodeId: change.nodeId }], "auto", change.context);
@@ -99,7 +100,7 @@ export type ConfChangeKind =
   | { readonly type: "enterJoint"; readonly autoLeave: boolean }
   | { readonly type: "leaveJoint" };
 
-/** A change of more than one member always goes through a joint configuration. */
+/** Decides how a change is carried out. A change of more than one member always goes through a joint configuration. */
 export function kindOf(change: ConfChangeV2): ConfChangeKind {
   if (change.transition === "auto") {
     if (change.changes.length === 0) return { type: "leaveJoint" };
@@ -126,7 +127,7 @@ const TRANSITION_NAMES = {
   jointExplicit: "ConfChangeTransitionJointExplicit",
 } as const;
 
-/** `transition:ConfChangeTransitionAuto changes:{type:ConfChangeAddNode node_id:3}`, as log lines show a change. */
+/** Formats a change for log lines: `transition:ConfChangeTransitionAuto changes:{type:ConfChangeAddNode node_id:3}`. */
 export function describeConfChange(change: ConfChange): string {
   const { transition, changes } = asV2(change);
   const steps = changes.map((step) => ` changes:{type:${TYPE_NAMES[step.type]} node_id:${step.nodeId}}`);

@@ -20,7 +20,10 @@ export interface ConfChangeResult {
   readonly added: ReadonlySet<bigint>;
 }
 
-/** @throws RefusedError, with etcd-io/raft's message, if the change is invalid for `config`. */
+/**
+ * Returns the configuration after a change.
+ * @throws RefusedError, with etcd-io/raft's message, if the change is invalid for `config`.
+ */
 export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChangeResult {
   const kind = kindOf(change);
   switch (kind.type) {
@@ -141,7 +144,10 @@ class Draft {
     return voters.length - kept + (this.#voters.size - kept);
   }
 
-  /** @param check Called with each rule: an assertion unless the configuration came from outside. */
+  /**
+   * Validates the draft and returns it as a configuration.
+   * @param check Called with each rule. The default is an assertion, which does not suit a configuration from outside.
+   */
   result(autoLeave: boolean, check: Check = assert): ConfChangeResult {
     const config: ConfState = {
       voters: sorted(this.#voters),
@@ -170,7 +176,7 @@ class Draft {
   }
 
   /**
-   * A voter of the outgoing half cannot be a learner at the same time: every member has one role. It becomes one
+   * Makes a member a learner. A voter of the outgoing half cannot be a learner at the same time, so it only becomes one
    * when the joint configuration is left.
    */
   #makeLearner(id: bigint): void {

@@ -10,7 +10,7 @@ export type CampaignKind = "preElection" | "election" | "transfer";
 /** The context of votes for a transfer, as etcd writes it: `CampaignTransfer` in ASCII. */
 const TRANSFER_CONTEXT = Uint8Array.from("CampaignTransfer", (letter) => letter.charCodeAt(0));
 
-/** Starts an election, if this member may. */
+/** Starts an election if this member is allowed to. The name is etcd-io/raft's. */
 export function hup(raft: Raft, kind: CampaignKind): void {
   if (raft.role === "leader") {
     raft.logger.debug(() => `${hex(raft.id)} ignoring MsgHup because already leader`);
@@ -73,9 +73,11 @@ export function refusesElections(raft: Raft, m: Message): boolean {
 }
 
 /**
- * Answers a vote or pre-vote request. A member votes once per term, for a candidate whose log is at least as up to date
- * as its own (paper, 5.2 and 5.4.1). Learners also vote, because the candidate may know of a promotion that they have
- * not seen. A candidate that wrongly counts a learner has an outdated log and cannot reach a quorum.
+ * Responds to a vote or pre-vote request. A member votes once per term, for a candidate whose log is at least as up to
+ * date as its own (paper, 5.2 and 5.4.1).
+ *
+ * Learners also vote, because the candidate may know of a promotion that they have not seen yet. This is safe: a
+ * candidate that wrongly counts a learner as a voter has an outdated log, and cannot reach a quorum.
  */
 export function answerVoteRequest(raft: Raft, m: Message): void {
   const isPreVote = m.type === MessageType.preVote;
@@ -115,8 +117,8 @@ function lastEntryAndVote(raft: Raft): string {
 }
 
 /**
- * Whether a committed configuration change is unapplied, so that a campaign might use an outdated configuration. Reads
- * the log in pages of at most `applyingBytesMax`.
+ * Whether a committed configuration change has not been applied yet, in which case a campaign might use an outdated
+ * configuration. Reads the log in pages of at most `applyingBytesMax`.
  */
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;

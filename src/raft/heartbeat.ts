@@ -7,7 +7,7 @@ export function broadcastHeartbeat(raft: Raft): void {
   const context = raft.readOnly.heartbeatContext();
   for (const member of raft.tracker.members) {
     if (member.id === raft.id) continue;
-    // Beyond the match index, the follower might commit entries that differ from the leader's.
+    // Cap the commit index at the match index. Beyond it, the follower's entries may differ from the leader's.
     const commit = Math.min(member.match, raft.log.committed);
     raft.send(MessageType.heartbeat, member.id, { commit, context });
     member.sentCommitIndex(commit);

@@ -60,7 +60,7 @@ export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): boolean
 
 function propose(raft: Raft, m: Message): StepResult {
   assert(m.entries.length > 0, () => `${raft.id} was given a proposal without entries`);
-  // This leader was removed, and leads only until the others learn of it.
+  // This leader was removed from the configuration, and only stays the leader until the others learn of that.
   if (raft.tracker.progress(raft.id) === undefined) return "dropped";
   if (raft.transferee !== NONE) {
     raft.logger.debug(
@@ -178,8 +178,8 @@ function stepFromMember(raft: Raft, m: Message): void {
 function handleHeartbeatResponse(raft: Raft, member: Progress, m: Message): void {
   member.recentActive = true;
   member.flowPaused = false;
-  // A lagging member gets an append even if its window is full, because the whole window may be lost. A probed member
-  // also gets one, so that it can leave that state.
+  // A lagging member gets an append even if its window is full, because every append in the window may have been lost.
+  // So does a member in the `probe` state, so that it can leave that state.
   if (member.match < raft.log.lastIndex() || member.state === "probe") sendAppend(raft, member, true);
   confirmReads(raft, m);
 }

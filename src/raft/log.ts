@@ -60,13 +60,13 @@ export class RaftLog {
   term(index: number): number | Unknown {
     const unstable = this.unstable.term(index);
     if (unstable !== undefined) return unstable;
-    // The term of firstIndex - 1 outlives its entry: appends are matched against it.
+    // The term of firstIndex - 1 is kept after its entry is compacted, because appends are matched against it.
     if (index + 1 < this.firstIndex()) return COMPACTED;
     if (index > this.lastIndex()) return UNAVAILABLE;
     return this.#storage.term(index);
   }
 
-  /** Term at `index`, or 0 where it is not known: no entry has term 0. */
+  /** Returns the term at `index`, or 0 if it is unknown. No entry has term 0. */
   termOrZero(index: number): number {
     const term = this.term(index);
     return typeof term === "number" ? term : 0;
@@ -107,7 +107,7 @@ export class RaftLog {
     return last;
   }
 
-  /** Appends entries, replacing any at or after their indexes. @returns The last index. */
+  /** Appends entries, replacing any at or after their indexes. Returns the last index. */
   append(entries: readonly Entry[]): number {
     const first = entries[0];
     if (first !== undefined) {
@@ -154,7 +154,10 @@ export class RaftLog {
     return this.unstable.snapshot !== undefined;
   }
 
-  /** @param allowUnstable Whether entries may be applied before this machine has stored them. */
+  /**
+   * Whether there are committed entries to hand out.
+   * @param allowUnstable Whether entries may be applied before this member has stored them.
+   */
   hasNextCommitted(allowUnstable: boolean): boolean {
     // A pending snapshot must be applied before the entries that follow it.
     if (this.#applyingPaused || this.hasSnapshotPending()) return false;
@@ -196,12 +199,12 @@ export class RaftLog {
     );
     this.applied = index;
     this.applying = Math.max(this.applying, index);
-    // Entries that a snapshot skipped are never reported, so this may fall short.
+    // Clamp at 0, because the count is not exact: entries that a snapshot skipped are never reported.
     this.#applyingBytes = Math.max(0, this.#applyingBytes - bytes);
     this.#applyingPaused = this.#applyingBytes >= this.applyingBytesMax;
   }
 
-  /** Moves the commit index forward; never back. */
+  /** Advances the commit index. A lower index is ignored. */
   commitTo(index: number): void {
     if (index <= this.committed) return;
     assert(
@@ -212,7 +215,7 @@ export class RaftLog {
     this.committed = index;
   }
 
-  /** Moves the commit index to `index` if its entry is of `term` (paper, 5.4.2). @returns Whether it moved. */
+  /** Advances the commit index to `index` if that entry is from `term` (paper, 5.4.2). Returns whether it advanced. */
   maybeCommit(term: number, index: number): boolean {
     if (index <= this.committed || !this.matchTerm(term, index)) return false;
     this.commitTo(index);
@@ -234,7 +237,7 @@ export class RaftLog {
     this.unstable.restore(snapshot);
   }
 
-  /** Entries from `lo` to the end, within `maxBytes` (but at least one, if there is one). */
+  /** Returns the entries from `lo` on that fit into `maxBytes`, but at least one if there are any. */
   entries(lo: number, maxBytes: number): readonly Entry[] | typeof COMPACTED {
     return lo > this.lastIndex() ? NO_ENTRIES : this.slice(lo, this.lastIndex() + 1, maxBytes);
   }

@@ -84,7 +84,7 @@ export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implement
 
   /**
    * Records a snapshot at `index`, which must be in the log. The entries stay until `compact`.
-   * @param confState The configuration at `index`. Default: that of the previous snapshot.
+   * @param confState The configuration at `index`. Defaults to the previous snapshot's configuration.
    * @throws RefusedError snapshot_out_of_date unless newer than the current snapshot.
    */
   createSnapshot(index: number, confState: ConfState | undefined, data: Uint8Array): Snapshot {

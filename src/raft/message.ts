@@ -1,8 +1,8 @@
 /**
- * The values that Raft members exchange and keep: messages, entries, hard state, snapshots. Pure.
+ * The values that Raft members exchange and store: messages, entries, hard states and snapshots. Pure.
  *
- * Field names and numbers are those of etcd's `raftpb/raft.proto`, so that a codec has nothing to decide. A message
- * always has every field, with zero for absent ones. This single shape keeps the hot path fast.
+ * Field names and numbers follow etcd's `raftpb/raft.proto`, so they map directly to the wire format. A message always
+ * has every field, with zero for absent ones. Having a single object shape keeps the hot path fast.
  */
 import { assert } from "#lib/assert.ts";
 import { varintSize } from "#wire/proto/wire.ts";
@@ -171,7 +171,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** Responses are valid only from members of the configuration. */
+/** Whether the type is a response. Responses are only accepted from members of the configuration. */
 export function isResponseType(type: MessageType): boolean {
   switch (type) {
     case MessageType.appResp:
@@ -189,8 +189,8 @@ export function isResponseType(type: MessageType): boolean {
 }
 
 /**
- * Elections never reach this term. Without a limit, one forged message could move a cluster so close to the largest
- * safe integer that it could no longer elect a leader.
+ * The highest term that a message may carry. Real elections never reach it. Without a limit, one forged message could
+ * move a cluster so close to the largest safe integer that it could no longer elect a leader.
  */
 export const TERM_MAX = 2 ** 52;
 
@@ -232,14 +232,14 @@ export function entriesSize(entries: readonly Entry[]): number {
   return size;
 }
 
-/** Counts only data bytes, so that no limit can reject an empty entry. */
+/** The total size of the entries' data. An empty entry counts as 0, so that no limit can reject it. */
 export function payloadSize(entries: readonly Entry[]): number {
   let size = 0;
   for (const entry of entries) size += entry.data.length;
   return size;
 }
 
-/** How many of `entries[from, to)` fit into `maxBytes`: at least one, if there is one. */
+/** Returns how many of `entries[from, to)` fit into `maxBytes`, but at least one if there are any. */
 export function countWithin(entries: readonly Entry[], from: number, to: number, maxBytes: number): number {
   let size = 0;
   for (let at = from; at < to; at += 1) {

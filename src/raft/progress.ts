@@ -16,14 +16,17 @@ export class Progress {
   readonly id: bigint;
   isLearner: boolean;
 
-  /** Up to here the member's log is known to equal the leader's. Invariant: match < next. */
+  /** The member's log is known to match the leader's up to this index. Invariant: match < next. */
   match = 0;
-  /** The next index to send. Entries between `match` and `next` are in flight. In `snapshot`: pendingSnapshot + 1. */
+  /**
+   * The next index to send. Entries between `match` and `next` are in flight. In the `snapshot` state, it is
+   * `pendingSnapshot + 1`.
+   */
   next: number;
   /** The highest commit index in flight to the member. It decreases if appends are lost. */
   sentCommit = 0;
   state: ProgressState = "probe";
-  /** In `snapshot`: the index of the snapshot being sent; else 0. */
+  /** The index of the snapshot being sent, or 0 outside the `snapshot` state. */
   pendingSnapshot = 0;
   /** Whether the member has responded since the last quorum check (thesis §6.2). */
   recentActive = false;
@@ -93,7 +96,7 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** Records an acknowledgement of `index`. @returns False if it is stale and was ignored. */
+  /** Records an acknowledgement of `index`. Returns false if it is stale and was ignored. */
   acknowledge(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -125,7 +128,7 @@ export class Progress {
     return this.state === "snapshot" || this.flowPaused;
   }
 
-  /** `StateReplicate match=11 next=14 inflight=2`: as logs and scripts show it. */
+  /** Formats the progress for logs and test scripts: `StateReplicate match=11 next=14 inflight=2`. */
   describe(): string {
     let text = `${STATE_NAMES[this.state]} match=${this.match} next=${this.next}`;
     if (this.isLearner) text += " learner";

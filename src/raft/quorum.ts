@@ -1,8 +1,10 @@
 /**
- * The quorum calculus: what a majority of voters agrees on, and what both majorities of a joint configuration agree
- * on (Raft §5.2, §5.4.2; thesis §4.3). A voter may be anything: an id, or the leader's record of that member.
- * Nothing here allocates: voters are few (etcd advises seven at most), and these functions run for every
- * acknowledgement, so counting support for each candidate is cheaper than sorting a copy. Pure.
+ * Quorum arithmetic: what a majority of voters agrees on, and what both majorities of a joint configuration agree on
+ * (Raft §5.2, §5.4.2; thesis §4.3). A voter can be any value, such as an id or the leader's record of that member.
+ * Pure.
+ *
+ * These functions run for every acknowledgement, so they do not allocate. Voters are few (etcd advises seven at most),
+ * which makes counting the support for each index cheaper than sorting a copy.
  */
 
 /** An election is `pending` while the missing votes could still win it. */
@@ -11,9 +13,9 @@ export type VoteResult = "pending" | "lost" | "won";
 const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /**
- * The largest index that a majority of `voters` has acknowledged; 0 while none has been.
- * @param acked The index a voter has acknowledged; undefined if it has not responded.
- * @returns Infinity for no voters at all, so that an absent half of a joint configuration decides nothing.
+ * Returns the largest index that a majority of `voters` has acknowledged, or 0 if there is none.
+ * @param acked Returns the index that a voter has acknowledged, or undefined if it has not responded.
+ * @returns Infinity if there are no voters, so that the absent half of a joint configuration has no effect.
  */
 export function majorityCommitted<T>(voters: readonly T[], acked: (voter: T) => number | undefined): number {
   if (voters.length === 0) return Infinity;
@@ -41,7 +43,7 @@ export function jointCommitted<T>(
 /**
  * Tallies an election.
  * @param vote Whether a voter granted its vote. Undefined if it has not responded.
- * @returns `won` for no voters, so that an absent half of a joint configuration decides nothing.
+ * @returns `won` if there are no voters, so that the absent half of a joint configuration has no effect.
  */
 export function majorityVote<T>(voters: readonly T[], vote: (voter: T) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";

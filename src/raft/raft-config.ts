@@ -5,7 +5,7 @@ import type { RaftLogger } from "./raft-logger.ts";
 import type { Storage } from "./storage.ts";
 
 /**
- * How a leader confirms its leadership for a read. `safe` waits for a quorum to answer a heartbeat (thesis 6.4).
+ * How a leader confirms its leadership for a read. `safe` waits for a quorum to respond to a heartbeat (thesis 6.4).
  * `leaseBased` relies on `checkQuorum`, which requires bounded clock drift (thesis 6.4.1).
  */
 export type ReadOnlyOption = "safe" | "leaseBased";
@@ -22,15 +22,15 @@ export interface RaftConfig {
   readonly applied: number;
   /** Requests writes with messages to storage threads instead of using `advance` (see `raw-node.ts`). */
   readonly asyncStorageWrites: boolean;
-  /** Bound on the entries of one append; 0 for one entry each. */
+  /** The size limit for the entries of one append. With 0, each append carries one entry. */
   readonly messageBytesMax: number;
-  /** Bound on committed entries that were handed out and are not applied yet. */
+  /** The size limit for committed entries that were handed out and have not been applied yet. */
   readonly applyingBytesMax: number;
-  /** Bound on the data of a leader's uncommitted entries: past it, proposals are dropped. */
+  /** The size limit for the data of a leader's uncommitted entries. Beyond it, proposals are dropped. */
   readonly uncommittedBytesMax: number;
-  /** Bound on appends sent to a follower and not answered. */
+  /** The most unacknowledged appends to one follower. */
   readonly inflightMessagesMax: number;
-  /** Bound on the data in unanswered appends. 0 means no limit. */
+  /** The size limit for the data in unacknowledged appends to one follower. 0 means no limit. */
   readonly inflightBytesMax: number;
   /** A leader steps down if no quorum responds for an election timeout (thesis 6.2). */
   readonly checkQuorum: boolean;
@@ -39,7 +39,7 @@ export interface RaftConfig {
   readonly readOnly: ReadOnlyOption;
   /** Followers drop proposals instead of passing them to the leader. */
   readonly disableProposalForwarding: boolean;
-  /** Configuration changes are not checked when proposed; for callers that order and check them themselves. */
+  /** Skips the checks of proposed configuration changes, for callers that order and check the changes themselves. */
   readonly disableConfChangeValidation: boolean;
   /** A leader that is removed, or made a learner, steps down when that is applied (thesis 4.2.2). */
   readonly stepDownOnRemoval: boolean;

@@ -76,8 +76,8 @@ export class Raft {
   /** Leader: the target of a leadership transfer, during which proposals are dropped (thesis 3.10). */
   transferee = NONE;
   /**
-   * Leader: an index at or after the last configuration change in the log. The next one has to wait until this one is
-   * applied (thesis 4.1: one at a time).
+   * Leader: an index at or after the last configuration change in the log. No further change is accepted until this
+   * index is applied, because changes must happen one at a time (thesis 4.1).
    */
   pendingConfIndex = 0;
   /** Leader: a lower bound on the bytes of uncommitted data. */
@@ -123,7 +123,7 @@ export class Raft {
     this.#checkInvariants();
   }
 
-  /** Acts on a message, from another member or from this machine. The message is never changed. */
+  /** Handles a message from a peer or from this member itself. The message is never modified. */
   step(m: Message): StepResult {
     if (m.term > this.term) {
       if (!this.#acceptHigherTerm(m)) return "accepted";
@@ -161,7 +161,7 @@ export class Raft {
     this.logger.info(() => `${hex(this.id)} became follower at term ${this.term}`);
   }
 
-  /** Starts an election in the next term, with the vote for itself (paper, 5.2). */
+  /** Starts an election in the next term, and votes for this member (paper, 5.2). */
   becomeCandidate(): void {
     assert(this.role !== "leader", () => `leader ${this.id} of term ${this.term} cannot become a candidate`);
     this.#reset(this.term + 1);
@@ -170,7 +170,7 @@ export class Raft {
     this.logger.info(() => `${hex(this.id)} became candidate at term ${this.term}`);
   }
 
-  /** Asks whether an election could be won; term and vote stay as they are (thesis 9.6). */
+  /** Starts a pre-vote, which finds out whether an election could be won. Term and vote do not change (thesis 9.6). */
   becomePreCandidate(): void {
     assert(this.role !== "leader", () => `leader ${this.id} of term ${this.term} cannot ask for pre-votes`);
     this.role = "preCandidate";
@@ -191,7 +191,8 @@ export class Raft {
     );
     own.becomeReplicate();
     own.recentActive = true;
-    // The inherited entries may hold a configuration change. Waiting for all of them avoids a search.
+    // The entries from earlier terms may hold a configuration change. Rather than search them, wait until they are all
+    // applied.
     this.pendingConfIndex = this.log.lastIndex();
     const appended = appendAsLeader(this, [proposal(NO_BYTES)]);
     assert(appended, () => `the first entry of term ${this.term} was refused`);
@@ -217,8 +218,8 @@ export class Raft {
     const applied = Math.max(index, this.log.applied);
     this.log.appliedTo(applied, bytes);
     if (!this.tracker.config.autoLeave || this.role !== "leader" || applied < this.pendingConfIndex) return;
-    // An empty change means "leave", and no size limit can reject it. A leadership transfer can. Then either the new
-    // leader leaves the joint configuration, or the transfer fails and the next applied entry retries.
+    // An empty change leaves the joint configuration. No size limit can drop it, but a leadership transfer can. In that
+    // case either the new leader proposes it, or the transfer fails and we retry when the next entry is applied.
     const leave = [proposal(NO_BYTES, EntryType.confChangeV2)];
     const result = this.step(this.#local(MessageType.prop, { entries: leave }));
     const config = this.tracker.describeConfig();
@@ -232,7 +233,10 @@ export class Raft {
     }
   }
 
-  /** A leader knows the true commit index only after committing an entry of its own term (paper, section 8). */
+  /**
+   * Whether an entry of the current term is committed. Only then does a leader know the true commit index (paper,
+   * section 8).
+   */
   hasCommittedInTerm(): boolean {
     return this.log.termOrZero(this.log.committed) === this.term;
   }
@@ -314,7 +318,7 @@ export class Raft {
     }
   }
 
-  /** Steps down on a message with a higher term (paper, 5.1). @returns False if the message must be ignored. */
+  /** Steps down on a message with a higher term (paper, 5.1). Returns false if the message must be ignored. */
   #acceptHigherTerm(m: Message): boolean {
     const { type } = m;
     if ((type === MessageType.vote || type === MessageType.preVote) && refusesElections(this, m))
@@ -351,7 +355,7 @@ export class Raft {
             `with lower term [term: ${m.term}]`,
         );
       }
-      // A snapshot holds committed state, in whatever term it was stored.
+      // A snapshot holds committed state, so it is valid whichever term it was stored in.
       if (m.snapshot !== undefined) this.#snapshotStored(m.snapshot);
     } else {
       this.logger.info(
@@ -375,7 +379,7 @@ export class Raft {
     if (this.electionElapsed >= this.config.electionTicks) {
       this.electionElapsed = 0;
       if (this.config.checkQuorum) this.step(this.#local(MessageType.checkQuorum));
-      // A transfer that took an election timeout has failed.
+      // A transfer that has not finished within an election timeout has failed.
       this.transferee = NONE;
     }
     if (this.role === "leader" && this.heartbeatElapsed >= this.config.heartbeatTicks) {

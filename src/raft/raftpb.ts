@@ -102,7 +102,7 @@ export function decodeHardState(bytes: Uint8Array): HardState {
   return { term, vote, commit };
 }
 
-// ConfState: 1 voters, 2 learners, 3 voters_outgoing, 4 learners_next, each number a field of its own; 5 auto_leave
+// ConfState: 1 voters, 2 learners, 3 voters_outgoing, 4 learners_next (all repeated, not packed), 5 auto_leave
 
 export function encodeConfState(state: ConfState): Uint8Array {
   const writer = new Writer(confStateSize(state));
@@ -220,7 +220,7 @@ function readSnapshot(reader: Reader): Snapshot {
 /** The empty snapshot that a message without one carries. */
 const NO_SNAPSHOT = encodeSnapshot({ index: 0, term: 0, confState: EMPTY_CONF_STATE, data: NO_BYTES });
 
-/** Bytes that a message takes when it is encoded. */
+/** The encoded size of a message in bytes. */
 export function messageSize(m: Message): number {
   let size = 2 + 1 + varintSize64(m.to) + 1 + varintSize64(m.from);
   size += 1 + varintSize(m.term) + 1 + varintSize(m.logTerm) + 1 + varintSize(m.index);
@@ -263,7 +263,8 @@ export function writeMessage(writer: Writer, m: Message): void {
 }
 
 /**
- * The result holds views of `bytes`, which must not change. Callers still need `isWellFormed` and `isLocalType`.
+ * Decodes a message. The result holds views of `bytes`, which must not change afterwards. Callers must still check it
+ * with `isWellFormed` and `isLocalType`.
  * @throws RefusedError malformed_message
  */
 export function decodeMessage(bytes: Uint8Array): Message {

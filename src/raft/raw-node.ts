@@ -68,14 +68,16 @@ export class RawNode {
     return this.#input(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
   }
 
-  /** An accepted change still becomes an empty entry if another change is pending. */
+  /**
+   * Proposes a configuration change. If another change is pending, the proposal is accepted but becomes an empty entry.
+   */
   proposeConfChange(change: ConfChange): StepResult {
     return this.#input(MessageType.prop, NONE, { entries: [confChangeProposal(change)] });
   }
 
   /**
-   * To be called when a committed configuration change is applied, unless the state machine rejects it.
-   * @throws RefusedError where the change does not suit the configuration.
+   * Call when a committed configuration change is applied, unless the state machine rejects it.
+   * @throws RefusedError if the change is invalid for the current configuration.
    */
   applyConfChange(change: ConfChange): ConfState {
     return this.raft.applyConfChange(change);
@@ -212,7 +214,7 @@ export class RawNode {
     return term !== hardState.term || vote !== hardState.vote || log.committed !== hardState.commit;
   }
 
-  /** A term of 0 in the result means that the hard state is unchanged. */
+  /** Builds the message that asks the append thread for a write. A term of 0 means that the hard state is unchanged. */
   #appendRequest(
     hardState: HardState | undefined,
     entries: readonly Entry[],
@@ -225,8 +227,9 @@ export class RawNode {
   }
 
   /**
-   * Confirms that everything so far is stored. The confirmation is valid only in the current term. In a later term its
-   * entries may have been replaced and restored, with the replacement still being written.
+   * Builds the message that confirms that everything so far is stored. It is only valid in the current term. By a later
+   * term, the same entries may have been replaced and then appended again, while the write of the replacement is still
+   * under way.
    */
   #appendDone(snapshot: Ready["snapshot"]): Message {
     const { id, term, log } = this.raft;

@@ -17,7 +17,7 @@ export interface PendingRead {
 export class ReadOnly {
   readonly #acks = new Map<NodeId, number>();
   #waiting: PendingRead[] = [];
-  /** How many reads were confirmed; `waiting[0]` has the number after it. */
+  /** The number of reads confirmed so far. The first waiting read has the next number. */
   #confirmed = 0;
 
   get length(): number {
@@ -36,7 +36,7 @@ export class ReadOnly {
     return context;
   }
 
-  /** A member answered a heartbeat with this context. Contexts that are not ours are ignored. */
+  /** Records that a member responded to a heartbeat with this context. A context in another format is ignored. */
   acknowledge(from: NodeId, context: Uint8Array): void {
     if (context.length !== 8) return;
     const view = new DataView(context.buffer, context.byteOffset, context.byteLength);

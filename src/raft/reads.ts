@@ -1,4 +1,4 @@
-/** Linearizable reads, as their leader handles them (thesis 6.4). Pure. */
+/** The leader's handling of linearizable reads (thesis 6.4). Pure. */
 import { must } from "#lib/assert.ts";
 import { hex } from "./describe.ts";
 import { broadcastHeartbeat } from "./heartbeat.ts";
@@ -6,8 +6,8 @@ import { type Message, MessageType, NONE } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
 /**
- * Further reads are dropped, and their senders retry. Nodes batch their reads, so they request far fewer than this in
- * an election timeout.
+ * The most reads that may wait. Further reads are dropped, and their senders retry. Nodes batch their reads, so they
+ * request far fewer than this in an election timeout.
  */
 export const READS_WAITING_MAX = 4096;
 
@@ -17,8 +17,8 @@ export function readIndex(raft: Raft, request: Message): void {
     raft.logger.warn(() => `${hex(raft.id)} dropping index reading msg: ${READS_WAITING_MAX} are waiting`);
     return;
   }
-  // Until an entry of this term is committed, our commit index may lag behind what was acknowledged (step 1). That
-  // holds for the only voter too, whose commit index may be lost in a crash.
+  // Until an entry of this term is committed, our commit index may lag behind what was acknowledged (step 1). This is
+  // true even for a sole voter, because a crash can lose its commit index.
   if (raft.hasCommittedInTerm()) start(raft, [request]);
   else raft.readsBeforeCommit.push(request);
 }
@@ -40,7 +40,7 @@ export function confirmReads(raft: Raft, m: Message): void {
   }
 }
 
-/** All the requests share one round of heartbeats. */
+/** Starts confirming the reads, which all share one round of heartbeats. */
 function start(raft: Raft, requests: readonly Message[]): void {
   const { committed } = raft.log;
   if (raft.config.readOnly === "leaseBased" || isOnlyVoter(raft)) {
@@ -61,7 +61,10 @@ function answer(raft: Raft, request: Message, index: number): void {
   }
 }
 
-/** A single voter is not enough: a leader that is being removed may not be that voter. */
+/**
+ * Whether this member is the only voter. It is not enough that there is just one, because a leader that is being
+ * removed may not be that voter.
+ */
 function isOnlyVoter(raft: Raft): boolean {
   return raft.tracker.isSingleton() && raft.tracker.voters[0]?.id === raft.id;
 }

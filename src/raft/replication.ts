@@ -49,7 +49,10 @@ export function broadcastEntries(raft: Raft): void {
   }
 }
 
-/** Commits this term's entries that a quorum has (paper, 5.4.2) and notifies peers. @returns Whether any were. */
+/**
+ * Commits the entries of this term that a quorum has stored (paper, 5.4.2), and notifies the peers. Returns whether the
+ * commit index advanced.
+ */
 export function commitByQuorum(raft: Raft): boolean {
   if (!raft.log.maybeCommit(raft.term, raft.tracker.committed())) return false;
   releaseReads(raft);
@@ -72,7 +75,7 @@ export function handleAppendResponse(raft: Raft, member: Progress, m: Message): 
       member.becomeReplicate();
       break;
     case "snapshot":
-      // No matter which snapshot the member received, the log can continue from there.
+      // The member may have received any snapshot. What matters is that our log can continue from its match index.
       if (member.match + 1 >= raft.log.firstIndex()) {
         raft.logger.debug(
           () =>
@@ -91,7 +94,7 @@ export function handleAppendResponse(raft: Raft, member: Progress, m: Message): 
   if (m.from === raft.id) return;
   // Send the commit index now instead of with the next heartbeat.
   if (!hasCommitted && member.canBumpCommit(raft.log.committed)) sendAppend(raft, member, true);
-  // The answer may have opened the window for more than one message.
+  // The response may have opened the window for more than one message.
   while (sendAppend(raft, member, false)) {}
   if (m.from === raft.transferee && member.match === raft.log.lastIndex()) {
     raft.logger.info(() => `${hex(raft.id)} sent MsgTimeoutNow to ${hex(m.from)} after received MsgAppResp`);
@@ -109,7 +112,7 @@ function handleRejection(raft: Raft, member: Progress, m: Message): void {
       `${hex(raft.id)} received MsgAppResp(rejected, hint: (index ${m.rejectHint}, term ${m.logTerm})) from ` +
       `${hex(m.from)} for index ${m.index}`,
   );
-  // Members of etcd 3.4 hint at their last index only, without its term.
+  // etcd 3.4 members send only their last index as the hint, without its term.
   const hint = m.logTerm > 0 ? raft.log.findConflictByTerm(m.rejectHint, m.logTerm).index : m.rejectHint;
   if (!member.reject(m.index, hint)) return;
   raft.logger.debug(() => `${hex(raft.id)} decreased progress of ${hex(m.from)} to [${member.describe()}]`);
@@ -117,7 +120,7 @@ function handleRejection(raft: Raft, member: Progress, m: Message): void {
   sendAppend(raft, member, true);
 }
 
-/** Sends a snapshot to a member whose next entry is compacted. @returns Whether it was sent. */
+/** Sends a snapshot to a member whose next entry has been compacted. Returns whether it was sent. */
 function sendSnapshot(raft: Raft, member: Progress): boolean {
   const { log } = raft;
   if (!member.recentActive) {

@@ -9,8 +9,8 @@ export const COMPACTED = "compacted";
 export const UNAVAILABLE = "unavailable";
 
 /**
- * The stored log: one snapshot and the entries after it. All calls answer at once, from memory.
- * Indexes are without gaps from `firstIndex` to `lastIndex`; an empty log has `lastIndex === firstIndex - 1`.
+ * The stored log: one snapshot and the entries after it. All methods return at once, from memory. Indexes run from
+ * `firstIndex` to `lastIndex` without gaps, and an empty log has `lastIndex === firstIndex - 1`.
  */
 export interface Storage {
   /** Returns the state stored before a restart. Both parts are empty for a new member. */
@@ -22,12 +22,12 @@ export interface Storage {
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[] | typeof COMPACTED | typeof UNAVAILABLE;
 
-  /** Term of the entry at `index`; known also for `firstIndex - 1`, where the snapshot ends. */
+  /** Returns the term of the entry at `index`. It is also known for `firstIndex - 1`, where the snapshot ends. */
   term(index: number): number | typeof COMPACTED | typeof UNAVAILABLE;
 
   firstIndex(): number;
   lastIndex(): number;
 
-  /** The newest snapshot; `unavailable` while one is being made (the core asks again later). */
+  /** Returns the newest snapshot, or `unavailable` while one is being built. The core then asks again later. */
   snapshot(): Snapshot | typeof UNAVAILABLE;
 }

@@ -4,7 +4,7 @@ import { Inflights } from "./inflights.ts";
 import { Progress } from "./progress.ts";
 import { jointCommitted, jointVote, type VoteResult } from "./quorum.ts";
 
-/** The votes counted so far. The numbers are for logs: `result` alone decides. */
+/** The votes counted so far. Only `result` decides the election, and the counts are for log lines. */
 export interface VoteTally {
   readonly granted: number;
   readonly rejected: number;
@@ -19,7 +19,7 @@ const recentActiveOf = (voter: Progress): boolean => voter.recentActive;
  * built when the configuration changes, so that nothing is looked up or sorted per message.
  */
 export class Tracker {
-  /** Bounds of each member's window: see Inflights. */
+  /** The limits of each member's window (see `Inflights`). */
   readonly maxInflight: number;
   readonly maxInflightBytes: number;
 
@@ -94,7 +94,7 @@ export class Tracker {
     return jointVote(this.#incoming, this.#outgoing, recentActiveOf) === "won";
   }
 
-  /** @param vote Returns undefined for a voter that has not responded. */
+  /** Tallies the given votes. @param vote Returns undefined for a voter that has not responded. */
   voteResult(vote: (voter: bigint) => boolean | undefined): VoteResult {
     return jointVote(this.#incoming, this.#outgoing, (voter) => vote(voter.id));
   }
@@ -108,7 +108,7 @@ export class Tracker {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
-  /** The election so far. Votes of members that have left the configuration since are not counted. */
+  /** Tallies the election so far. Votes from members that have since left the configuration are not counted. */
   tallyVotes(): VoteTally {
     let granted = 0;
     let rejected = 0;
@@ -125,12 +125,12 @@ export class Tracker {
     return this.#members.map((member) => `${member.id}: ${member.describe()}\n`).join("");
   }
 
-  /** `voters=(1 2 3)&&(1) autoleave`. */
+  /** Formats the configuration for log lines: `voters=(1 2 3)&&(1) autoleave`. */
   describeConfig(): string {
     return describeConfig(this.#config);
   }
 
-  /** A new member starts as active, so that a quorum check does not fail before the member can respond. */
+  /** A new member starts as recently active, so that a quorum check does not fail before the member can respond. */
   #newProgress(id: bigint, lastIndex: number): Progress {
     const inflights = new Inflights(this.maxInflight, this.maxInflightBytes);
     const member = new Progress(id, Math.max(lastIndex, 1), false, inflights);

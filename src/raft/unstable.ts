@@ -19,7 +19,7 @@ export class Unstable {
   #snapshotInProgress = false;
   readonly #logger: RaftLogger;
 
-  /** @param offset Index after the last one stored. */
+  /** @param offset The index after the last stored entry. */
   constructor(offset: number, logger: RaftLogger) {
     this.offset = offset;
     this.offsetInProgress = offset;
@@ -36,7 +36,7 @@ export class Unstable {
     return this.snapshot?.index;
   }
 
-  /** Term at `index`, if it is known here. */
+  /** Returns the term at `index`, if the unstable entries or the snapshot have it. */
   term(index: number): number | undefined {
     if (index >= this.offset) return this.#entries[index - this.offset]?.term;
     return this.snapshot?.index === index ? this.snapshot.term : undefined;
@@ -90,7 +90,7 @@ export class Unstable {
     this.offsetInProgress = Math.max(this.offsetInProgress, this.offset);
   }
 
-  /** Storage has the snapshot of `index`. */
+  /** Records that storage has the snapshot at `index`. */
   stableSnapTo(index: number): void {
     if (this.snapshot?.index !== index) return;
     this.snapshot = undefined;

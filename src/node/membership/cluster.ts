@@ -140,7 +140,10 @@ export class Cluster {
     return reason === undefined ? this.applyChecked(change, now) : { type: "refused", reason };
   }
 
-  /** Applies a change that passed `check`. A second check would show in the store's statistics. */
+  /**
+   * Applies a change that has already passed `check`. It does not check again, because the extra reads would show up in
+   * the store's statistics.
+   */
   applyChecked(change: ConfChangeV1, now: Nanoseconds): Exclude<ChangeOutcome, { type: "refused" }> {
     const { type, nodeId: id } = change;
     const known = this.#members.get(id);
@@ -211,7 +214,7 @@ export class Cluster {
     const members = new Map<bigint, Member>();
     const removed = new Set<bigint>();
     const listed = this.#read(MEMBERS_KEY, now);
-    // etcd skips the second read here, and reads show in the store's statistics.
+    // etcd skips the second read in this case. We do the same, because reads are counted in the store's statistics.
     if (listed === undefined) return { members, removed };
     for (const node of listed.node.nodes ?? []) {
       const member = memberOf(node);
@@ -228,7 +231,7 @@ export class Cluster {
     return event instanceof V2Error ? undefined : event;
   }
 
-  /** A write that was checked cannot be rejected by the store. */
+  /** Asserts that a write succeeded. The change was validated first, so the store has no reason to reject it. */
   #must(result: Event | V2Error): void {
     assert(!(result instanceof V2Error), () => {
       const { name, cause } = result as V2Error;

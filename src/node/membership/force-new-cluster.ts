@@ -9,8 +9,8 @@ import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "#raft/message.ts";
 
 /**
- * Placeholder URLs for a member that must add itself again. `member update` corrects it. etcd has only the first, and
- * never starts if a member that is about to be removed still has that URL.
+ * Placeholder peer URLs for a member that has to add itself again. The operator corrects the URL with `member update`.
+ * etcd always uses the first one, and fails to start if a member that is about to be removed still has that URL.
  */
 const LOST_PEER_URLS = ["http://localhost:2380", "http://127.0.0.1:2380", "http://[::1]:2380"] as const;
 

@@ -12,13 +12,16 @@ export interface VersionRange {
   readonly newestVersion?: string;
 }
 
-/** @param pinned The value of `--cluster-version`, unless that is `auto`. */
+/**
+ * Returns the range of versions that a node can present.
+ * @param pinned The value of `--cluster-version`, or undefined for `auto`.
+ */
 export function versionRange(pinned: MinorVersion | undefined): VersionRange {
   if (pinned !== undefined) return { version: ETCD_RELEASES[pinned] };
   return { version: ETCD_VERSION, newestVersion: newestSupported(pinned) };
 }
 
-/** Build metadata, which etcd ignores. */
+/** Tells a pinned node from a real etcd. It is build metadata in semver terms, so etcd ignores it. */
 const PINNED_MARK = "+quorate";
 
 /** The value of `X-Server-Version`. */
@@ -26,7 +29,10 @@ export function headerVersion(pinned: MinorVersion | undefined): string {
   return pinned === undefined ? ETCD_VERSION : ETCD_RELEASES[pinned] + PINNED_MARK;
 }
 
-/** Whether a peer with this header is a real etcd 3.6 or later. A pinned node still reads every entry. */
+/**
+ * Whether a peer with this version header is a real etcd 3.6 or later, which crashes on v2 entries. A node that is
+ * pinned to such a version can still read every entry.
+ */
 export function crashesOnV2(header = ""): boolean {
   return isAtLeast(header, "3.6") && !header.endsWith(PINNED_MARK);
 }
@@ -44,7 +50,7 @@ export function presentedVersion(range: VersionRange, followed: readonly (string
   return minor === undefined ? range.version : ETCD_RELEASES[minor];
 }
 
-/** The version of the database's schema. etcd takes a database that names no version for 3.5. */
+/** Returns the version of the database's schema. etcd assumes 3.5 for a database that does not state one. */
 export function storageVersion(clusterVersion: string | undefined): string {
   return clusterVersion !== undefined && isAtLeast(clusterVersion, "3.6") ? clusterVersion : "3.5.0";
 }

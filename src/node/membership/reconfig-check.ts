@@ -9,7 +9,7 @@ import type { CheckRefusal } from "./refusal.ts";
 /** A member is healthy once it has been connected for this long. */
 const HEALTHY_MS = 5_000;
 
-/** The part of the leader's log that a learner must have before it may vote. */
+/** The fraction of the leader's log that a learner must have before it can be promoted. */
 const LEARNER_READY = 0.9;
 
 export interface ClusterHealth {
@@ -21,7 +21,10 @@ export interface ClusterHealth {
   activeSince(id: bigint): number | undefined;
 }
 
-/** A learner is also rejected unless the healthy voting members would be a quorum after its promotion. */
+/**
+ * Checks that a member can be added. Even a learner is rejected unless the healthy voters would still be a quorum after
+ * its promotion.
+ */
 export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusal | undefined {
   const voters = votersOf(health.members);
   const started = voters.filter(isStarted).length;
@@ -33,7 +36,7 @@ export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusa
   return voters.length === 1 || healthyCount(voters, health) >= quorumOf(size) ? undefined : "unhealthy";
 }
 
-/** A learner can always be removed. */
+/** Checks that the remaining members keep a quorum if this one is removed. A learner can always be removed. */
 export function checkRemove(health: ClusterHealth, id: bigint): CheckRefusal | undefined {
   if (health.members.find((member) => member.id === id)?.isLearner === true) return undefined;
   const voters = votersOf(health.members);
@@ -46,7 +49,7 @@ export function checkRemove(health: ClusterHealth, id: bigint): CheckRefusal | u
 }
 
 /**
- * Runs on the leader, which alone knows each member's progress.
+ * Checks that a learner can be promoted. It runs on the leader, because only the leader knows each member's progress.
  * @param match The learner's match index. Undefined if Raft does not know the learner.
  * @param isStrict `--strict-reconfig-check`. A lagging learner is rejected even without it.
  */

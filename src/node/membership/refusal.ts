@@ -8,7 +8,7 @@ export const CHANGE_REFUSALS = {
   peerUrlExists: "membership: peerURL exists",
   notLearner: "membership: can only promote a learner member",
   tooManyLearners: "membership: too many learner members in cluster",
-  /** Only a foreign program proposes a malformed change. etcd crashes on it. */
+  /** Neither etcd nor quorate proposes a malformed change, but another program could. etcd crashes on it. */
   malformed: "membership: malformed change",
 } as const;
 export type ChangeRefusal = keyof typeof CHANGE_REFUSALS;

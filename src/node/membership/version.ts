@@ -41,7 +41,7 @@ export function compareMinors(a: Version, b: Version): number {
   return a.major - b.major || a.minor - b.minor;
 }
 
-/** A cluster version has no patch level: `3.5.0`. */
+/** Drops the patch level and the suffix, because a cluster version has neither: `3.5.16` becomes `3.5.0`. */
 export function minorOf({ major, minor }: Version): Version {
   return { major, minor, patch: 0, suffix: "" };
 }
@@ -89,7 +89,7 @@ export function isBelowCluster(own: string, clusterVersion: string): boolean {
   return compareMinors(member, cluster) < 0;
 }
 
-/** The reason why a member that `isBelowCluster` stops. It starts with etcd's text. */
+/** Returns the error that stops a member for which `isBelowCluster` is true. The message starts with etcd's text. */
 export function versionTooLow(clusterVersion: string): EnvironmentError {
   return new EnvironmentError(
     "version_too_low",

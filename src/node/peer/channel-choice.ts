@@ -4,7 +4,10 @@ import { isLocalType, type Message, MessageType, NONE, type NodeId } from "#raft
 /** `msgapp` and `message` are streams. `pipeline` sends one request per message. */
 export type Channel = "msgapp" | "message" | "pipeline";
 
-/** @param isAttached Whether the peer holds a stream of that kind open. */
+/**
+ * Picks the channel for a message. An open stream is preferred, and the pipeline is the fallback.
+ * @param isAttached Whether the peer has a stream of that kind open.
+ */
 export function channelFor(m: Message, isAttached: Readonly<Record<"msgapp" | "message", boolean>>): Channel {
   if (m.type === MessageType.app && isAttached.msgapp) return "msgapp";
   return isAttached.message ? "message" : "pipeline";

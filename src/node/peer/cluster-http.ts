@@ -22,7 +22,7 @@ export interface RemoteCluster {
   readonly members: readonly Member[];
 }
 
-/** Marks a node's answer to `/version`, whose body is the same as etcd's. */
+/** Marks a quorate node's response to `/version`, because the body is the same as etcd's. */
 export const NODE_HEADER = "x-quorate-node";
 
 export interface RemoteVersion {

@@ -1,34 +1,36 @@
 /**
- * Decides whether an append without entries may wait for the next append, which carries a commit index as well. This
- * halves the messages for a client that sends one write after another. Pure: callers pass monotonic milliseconds.
+ * Holds back commit notices. A notice is an append without entries, which only tells a follower the new commit index.
+ * The next append carries the commit index too, so waiting for it halves the number of messages when a client sends one
+ * write after another. Pure: callers pass monotonic milliseconds.
  *
- * Raft tolerates delayed and lost messages, so this affects only how soon a follower applies an entry. A notice waits
- * only in a run of writes, and never for a follower that forwards writes or linearizable reads. Watches and other reads
- * on a follower may see the last write of a run that much later.
+ * Raft tolerates delayed and lost messages, so this only affects how soon a follower applies an entry. A notice is held
+ * only during a run of writes, and never for a follower that forwards writes or linearizable reads. Watches and other
+ * reads on a follower may see the last write of a run up to `waitMs` later.
  */
 import { type Message, MessageType } from "#raft/message.ts";
 
 /** The bounds of `waitMs`. */
 const WAIT_MS_MIN = 3;
 const WAIT_MS_MAX = 50;
-/** About this many commits make up their mean duration. */
+/** The mean commit time is a moving average over roughly this many commits. */
 const COMMITS_AVERAGED = 8;
-/** Notices do not wait for this long after a follower has forwarded a request. */
+/** After a follower has forwarded a request, its notices are sent without delay for this long. */
 const FORWARDING_MS = 1000;
 
 export class CommitNotices {
   #held: Message | undefined = undefined;
   #noticedAt = Number.NEGATIVE_INFINITY;
   #forwardedAt = Number.NEGATIVE_INFINITY;
-  /** Whether the last entries followed a notice closely. */
+  /** Whether the last entries were sent soon after a notice, which indicates a run of writes. */
   #isInRun = false;
   /** When the last entries were sent. Undefined once a notice has followed them. */
   #appendedAt: number | undefined = undefined;
   #meanCommitMs = 0;
 
   /**
-   * The longest wait of a notice, and the longest pause within a run of writes. It is as long as a commit takes. A fixed
-   * time would end the run on a busy machine, and double the messages when they cost the most.
+   * How long a notice may be held, which is also the longest pause within a run of writes. It follows the mean commit
+   * time. With a fixed value, a busy machine would seem to end the run, and send twice the messages just when they cost
+   * the most.
    */
   get waitMs(): number {
     return Math.max(WAIT_MS_MIN, Math.round(this.#meanCommitMs));
@@ -39,7 +41,10 @@ export class CommitNotices {
     if (type === MessageType.prop || type === MessageType.readIndex) this.#forwardedAt = now;
   }
 
-  /** Call for each message to the follower. @returns The messages to send now, in order. If none, call `release` after `waitMs`. */
+  /**
+   * Call for each message to the follower. Returns the messages to send now, in order. If `m` is held back, call
+   * `release` after `waitMs`.
+   */
   offer(m: Message, now: number): readonly Message[] {
     const held = this.release();
     const before = held === undefined || supersedes(m, held) ? [] : [held];

@@ -1,6 +1,6 @@
 /**
- * Logs a state that a peer can change at any rate. The first line is written at once, and then only the latest line of
- * each second. The log therefore always ends with the current state.
+ * A log for a state that a peer can change arbitrarily often. The first line is written at once. After that, only the
+ * latest line is written, once a second, so the log always ends with the current state.
  */
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 

@@ -57,7 +57,10 @@ function parseHash(text: string): KeyspaceHash | undefined {
   return { type: "hash", revision, hash, compactRevision };
 }
 
-/** Responds with 400 for a compacted or future revision, and with 412 to another cluster. Never rejects. */
+/**
+ * Serves a hash request. Responds with 400 for a compacted or future revision, and with 412 if the request comes from
+ * another cluster. The promise never rejects.
+ */
 export async function handleHashKv(
   hashKv: (revision: number) => Promise<KeyspaceHash>,
   clusterId: bigint,

@@ -39,7 +39,7 @@ export function sendBody(
   response.end(body);
 }
 
-/** Responds with 405 and returns false for any other method. */
+/** Returns true if the request uses `method`. Otherwise responds with 405 and returns false. */
 export function allowMethod(request: IncomingMessage, response: ServerResponse, method: string): boolean {
   if (request.method === method) return true;
   sendError(response, 405, "Method Not Allowed", { headers: { Allow: method } });
@@ -51,7 +51,7 @@ export function pathOf(request: IncomingMessage): string {
   return (request.url ?? "").split("?", 1)[0] ?? "";
 }
 
-/** @param name In lower case. @returns undefined if the header is absent or empty. */
+/** Returns a header's value, or undefined if it is absent or empty. @param name In lower case. */
 export function headerOf(request: IncomingMessage, name: string): string | undefined {
   const value = request.headers[name];
   return typeof value === "string" && value !== "" ? value : undefined;

@@ -19,7 +19,7 @@ import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 /** A request contains only a lease ID and a flag. */
 const REQUEST_BYTES_MAX = 4_096;
 
-/** @param path `/leases` or `/leases/internal`. */
+/** Serves a forwarded renewal (`/leases`) or time-to-live request (`/leases/internal`). */
 export async function handleLeaseRequest(
   leases: LeaseKeeper,
   path: string,

@@ -14,7 +14,7 @@ export const PROTOBUF = "application/protobuf";
 /** A response can list all keys of a lease. */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Any other error status is treated like a missing response. */
+/** The status and text of each rejection. Any other error status is treated like a missing response. */
 export const LEASE_REFUSALS: Readonly<Record<LeaseRefusal, readonly [status: number, text: string]>> = {
   notFound: [404, "lease not found"],
   notPrimary: [400, "not a primary lessor"],
@@ -24,7 +24,7 @@ export const LEASE_REFUSALS: Readonly<Record<LeaseRefusal, readonly [status: num
 /** The outcome is unknown, and the request may be retried. */
 export type Failed = { readonly type: "failed" };
 
-/** `POST /leases`. Never rejects. */
+/** Asks the leader to renew a lease (`POST /leases`). The promise never rejects. */
 export function renewLease(
   peerUrl: string,
   id: bigint,
@@ -42,7 +42,7 @@ export function renewLease(
   );
 }
 
-/** `POST /leases/internal`. Never rejects. */
+/** Asks the leader for a lease's remaining time (`POST /leases/internal`). The promise never rejects. */
 export function leaseState(
   peerUrl: string,
   id: bigint,

@@ -37,7 +37,7 @@ export class PeerLink {
     return this.context.stats.counters(this.id);
   }
 
-  /** A `performance.now()` time, or undefined while no connection works. */
+  /** The `performance.now()` time at which the peer became reachable, or undefined while no connection works. */
   get activeSince(): number | undefined {
     return this.#since;
   }
@@ -49,7 +49,7 @@ export class PeerLink {
     this.#log("info", MSG.peerActive, { "peer-id": formatId(this.id) });
   }
 
-  /** The arguments form etcd's message: `failed to ACTION ID on SOURCE (REASON)`. */
+  /** Marks the peer as unreachable. The arguments form etcd's log message: `failed to ACTION ID on SOURCE (REASON)`. */
   deactivate(action: string, source: string, reason: string): void {
     const error = `failed to ${action} ${formatId(this.id)} on ${source} (${reason})`;
     if (this.#since === undefined) {

@@ -36,7 +36,7 @@ export class Peer {
     this.#ended = Promise.all(this.#readers.map((reader) => reader.run()));
   }
 
-  /** @returns false if the message was dropped. Stream messages are buffered until `flush`. */
+  /** Sends a message, or returns false if it had to be dropped. Stream messages are buffered until `flush`. */
   send(m: Message): boolean {
     const due = this.#notices.offer(m, performance.now());
     if (!due.includes(m)) {
@@ -60,7 +60,7 @@ export class Peer {
     this.#writers.message.beat(intervalMs);
   }
 
-  /** Resolves when both stream readers have ended. */
+  /** Closes all channels, and resolves when both stream readers have ended. */
   async stop(): Promise<void> {
     clearTimeout(this.#noticeTimer);
     this.#sendNotice();
@@ -78,7 +78,10 @@ export class Peer {
     return channel === "pipeline" ? this.#pipeline.send(m) : this.#writers[channel].send(m);
   }
 
-  /** A dropped notice needs no report, because the next heartbeat repeats the commit index. */
+  /**
+   * Sends the commit notice that was held back. If it is dropped, Raft need not be told, because the next heartbeat
+   * repeats the commit index.
+   */
   #sendNotice(): void {
     const notice = this.#notices.release();
     if (notice !== undefined && this.#sendNow(notice)) this.flush();

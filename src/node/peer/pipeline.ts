@@ -1,6 +1,6 @@
 /**
  * Sends each message as a `POST /raft` request (etcd `rafthttp/pipeline.go`). It is the fallback for a peer without a
- * stream, and the only channel to a remote.
+ * stream, and the only channel to a remote, which is a sender that is not in our configuration yet.
  */
 
 import type { ClientRequest } from "node:http";
@@ -13,7 +13,7 @@ import { responseOf } from "#wire/client/http-request.ts";
 import { type PeerLink } from "./peer-link.ts";
 
 const CONCURRENT_POSTS_MAX = 4;
-/** Further messages are dropped. */
+/** Messages are dropped while this many are waiting. */
 const QUEUE_MAX = 64;
 
 interface Waiting {
@@ -32,7 +32,7 @@ export class Pipeline {
     this.#link = link;
   }
 
-  /** @returns false if the message was dropped. */
+  /** Queues a message, or returns false if it had to be dropped. */
   send(m: Message): boolean {
     if (this.#isStopped || this.#waiting.length >= QUEUE_MAX) return false;
     this.#waiting.push({ m, since: performance.now() });
@@ -40,7 +40,7 @@ export class Pipeline {
     return true;
   }
 
-  /** Also marks the link as inactive. */
+  /** Drops the queued messages, aborts the running requests and marks the link as inactive. */
   stop(): void {
     this.#isStopped = true;
     this.#waiting.length = 0;
@@ -83,7 +83,7 @@ export class Pipeline {
     this.#link.context.sink.reportUnreachable(m.to);
   }
 
-  /** @throws unless the peer accepts the message. */
+  /** Posts one encoded message, and retries if a reused connection was reset. Throws unless the peer accepts it. */
   async #request(url: DialTarget, type: MessageType, body: Uint8Array): Promise<void> {
     for (;;) {
       const outgoing = this.#begin(url, type, body.length);

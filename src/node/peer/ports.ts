@@ -105,13 +105,13 @@ export type KeyspaceHash =
     }
   | { readonly type: "compacted" | "futureRevision" };
 
-/** A member's account of itself for status pages. */
+/** The status that a member reports about itself, for other members' status pages. */
 export interface PeerReport {
-  /** The etcd release that the member is, or presents to clients. */
+  /** The member's etcd release. For a quorate node, it is the release that the node presents to clients. */
   readonly etcd: string | undefined;
-  /** Undefined for a real etcd. */
+  /** The member's quorate version. Undefined for a real etcd. */
   readonly quorate?: string | undefined;
-  /** The committed entries that each member lacks, by member ID in hex. Only a leader knows them. */
+  /** How many committed entries each member is behind, by member ID in hex. Only the leader knows this. */
   readonly lags: Readonly<Record<string, number>>;
 }
 
@@ -128,11 +128,11 @@ export interface PeerHandlerOptions {
   readonly promote: (id: bigint) => Promise<PromoteResult>;
   /** `GET /downgrade/enabled` */
   readonly isDowngrading: () => boolean;
-  /** `GET /quorate/status`. Without it, the path is not found, as in etcd. */
+  /** `GET /quorate/status`. If this is absent, the path returns 404, as it does in etcd. */
   readonly report?: () => PeerReport;
   /** `POST /leases`, `POST /leases/internal` */
   readonly leases: LeaseKeeper;
-  /** `GET /members/hashkv`. @param revision 0: the current one. @throws EnvironmentError */
+  /** `GET /members/hashkv`. Revision 0 means the current revision. @throws EnvironmentError */
   readonly hashKv: (revision: number) => Promise<KeyspaceHash>;
   readonly logger: Logger;
 }

@@ -63,7 +63,7 @@ export class Prober {
     }
   }
 
-  /** @returns the peer's time, in milliseconds since 1970. */
+  /** Fetches the peer's time, in milliseconds since 1970. */
   async #fetchTime(): Promise<number> {
     const target = this.#link.picker.pick();
     const request = { method: "GET", path: "/raft/probing", responseBytesMax: RESPONSE_BYTES_MAX } as const;

@@ -24,7 +24,7 @@ const POSTS_MAX = 2;
 
 export interface PeerDirectory {
   isPeer(id: bigint): boolean;
-  /** @param peerUrls Unvalidated URLs from a request header. */
+  /** Remembers where to reach a sender. `peerUrls` comes from a request header and has not been validated. */
   recordSender(id: bigint, peerUrls: readonly string[]): void;
   attach(id: bigint, type: StreamType, response: ServerResponse): void;
 }
@@ -46,7 +46,7 @@ export class RaftHandler {
     this.#warn = throttledLog((msg, fields) => context.logger.warn(msg, fields));
   }
 
-  /** @returns false for paths outside `/raft`. */
+  /** Serves a request under `/raft`. Returns false, without responding, for any other path. */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     const path = pathOf(request);
     if (path !== "/raft" && !path.startsWith("/raft/")) return false;
@@ -190,14 +190,18 @@ const STREAM_TYPES: Readonly<Record<string, StreamType>> = {
   "/raft/stream/msgapp": "msgapp",
 };
 
-/** @returns undefined for 0 and for invalid hexadecimal text. */
+/** Parses a hexadecimal member ID. Returns undefined if it is invalid or 0. */
 function parseId(text: string): bigint | undefined {
   if (!/^0*[\da-f]{1,16}$/i.test(text) || text.length > 64) return undefined;
   const id = BigInt(`0x${text}`);
   return id === 0n ? undefined : id;
 }
 
-/** After an upgrade, the check of an SQLite file would block the main thread, whereas an import pauses regularly. */
+/**
+ * Tells a sender whether we accept a snapshot as an SQLite file. Once quorate's files have been upgraded, we
+ * cannot start a thread, so we ask for bbolt instead. Checking an SQLite file would block the main thread, whereas an
+ * import pauses regularly.
+ */
 function sendOfferResponse(response: ServerResponse): void {
   if (isUpgraded()) sendNotFound(response);
   else response.writeHead(204).end();

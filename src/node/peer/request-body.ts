@@ -24,7 +24,7 @@ export class ByteBudget {
     this.#left = bytes;
   }
 
-  /** @returns false if too few bytes are left. */
+  /** Reserves `bytes`, or returns false if too few are left. */
   take(bytes: number): boolean {
     if (bytes > this.#left) return false;
     this.#left -= bytes;

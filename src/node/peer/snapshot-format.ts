@@ -1,9 +1,9 @@
 /**
- * The two formats of a snapshot request. etcd's has a bbolt file. Between nodes, it has the SQLite file instead, and
- * ends with the CRC-32 of the rest of the body.
+ * The two formats of a snapshot request. etcd's format carries a bbolt file. Between quorate nodes, the request carries
+ * the SQLite file instead, and ends with the CRC-32 of the rest of the body.
  *
- * Each format has its own path, so a program that does not know a format responds with 404 and stores nothing. That
- * holds even if it has replaced the member that the sender asked.
+ * Each format has its own path, so a program that does not know a format responds with 404 and stores nothing. This is
+ * safe even if the member was replaced by another program after the sender asked which formats it accepts.
  */
 import { crc32 } from "@node-rs/crc32";
 import { SQLITE_FORMAT } from "../storage/backend.ts";

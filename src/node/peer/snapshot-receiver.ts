@@ -58,7 +58,7 @@ export class SnapshotReceiver {
           return { status: 503, text: TOO_MANY };
         }
         held += chunk.value.length;
-        // The message outlives the chunk.
+        // Copy the chunk, because it is freed before we are done with the message.
         frames.queue.push(new Uint8Array(chunk.value));
         bytes = frames.next();
       }
@@ -77,7 +77,10 @@ export class SnapshotReceiver {
     }
   }
 
-  /** @param buffered The database bytes that arrived together with the message. */
+  /**
+   * Saves the database and then delivers the message.
+   * @param buffered The database bytes that arrived together with the message.
+   */
   async #install(
     message: Message,
     snapshot: Snapshot,

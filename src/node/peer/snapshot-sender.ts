@@ -19,11 +19,14 @@ import { appendChecksum, type DatabaseFormat, SNAPSHOT_PATHS } from "./snapshot-
 import { writeFrame } from "./streams/message-stream.ts";
 import type { TransportContext } from "./transport-context.ts";
 
-/** Concurrent transfers to all peers. A further one fails at once, and Raft retries it later. */
+/** The limit for concurrent transfers to all peers. Beyond it, a transfer fails at once, and Raft retries it later. */
 const IN_FLIGHT_MAX = 16;
-/** The time for the receiver to install a snapshot. It will need the following entries, so compaction waits. */
+/**
+ * The time that a receiver gets to install a snapshot. The log is not compacted meanwhile, because the receiver will
+ * need the entries that follow the snapshot.
+ */
 const INSTALL_GRACE_MS = 30_000;
-/** A node also converts a bbolt file. This is four times the measured time. */
+/** Extra time, because a quorate node also has to convert a bbolt file. This is four times the measured time. */
 const INSTALL_MS_PER_MEGABYTE = 60;
 /** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
@@ -41,8 +44,9 @@ export class SnapshotSender {
   readonly #sending = new Map<AbortController, bigint>();
   readonly #graceTimers = new Set<NodeJS.Timeout>();
   /**
-   * The peers whose next transfer uses bbolt, because one of an SQLite file has failed. A bbolt file is a rebuilt copy,
-   * so it also gets through if the peer has rejected ours, or is too slow to read it in place.
+   * The peers whose next transfer uses bbolt, because sending them the SQLite file has failed. A bbolt file is a
+   * rebuilt copy, so it can get through even if the peer has rejected our SQLite file, or is too slow to read that file
+   * in place.
    */
   readonly #needsBbolt = new WeakSet<PeerLink>();
   #isClosed = false;
@@ -55,7 +59,7 @@ export class SnapshotSender {
     return this.#sending.size + this.#graceTimers.size;
   }
 
-  /** Reports the result to the sink. */
+  /** Sends a snapshot and reports the result to the sink. */
   async send(target: PeerLink, m: Message, database: ReadDatabase): Promise<void> {
     const { sink, logger } = this.#context;
     const { counters } = target;
@@ -130,7 +134,7 @@ export class SnapshotSender {
     this.#graceTimers.add(timer);
   }
 
-  /** Chooses the format of `transfer`. @throws if the peer does not respond. */
+  /** Asks the peer whether it accepts SQLite, and sets `transfer.format`. Throws if the peer does not respond. */
   async #offerSqlite(target: PeerLink, transfer: Transfer): Promise<boolean> {
     if (this.#needsBbolt.delete(target)) return false;
     const outgoing = this.#begin(transfer, "GET", SNAPSHOT_PATHS.sqlite, {});
@@ -156,7 +160,7 @@ export class SnapshotSender {
     return outgoing;
   }
 
-  /** @returns the bytes sent. @throws unless the peer confirms the snapshot. */
+  /** Posts the message and the database, and returns the number of bytes sent. Throws unless the peer confirms. */
   async #transfer(
     transfer: Transfer,
     to: bigint,
@@ -182,7 +186,7 @@ export class SnapshotSender {
       const { format } = transfer;
       const headers = { "Content-Type": "application/octet-stream" };
       outgoing = this.#begin(transfer, "POST", SNAPSHOT_PATHS[format], headers);
-      // The peer may reject before the body is complete, which stops the transfer.
+      // The peer may reject the snapshot before the body is complete, which stops the transfer.
       const confirmed = responseOf(outgoing).then((response) => this.#context.checkAccepted(response, to));
       const content = format === "sqlite" ? appendChecksum(body()) : body();
       const sent = Promise.all([finished(outgoing, { readable: false }), writeBody(outgoing, content)]);
@@ -196,7 +200,10 @@ export class SnapshotSender {
   }
 }
 
-/** Unlike `pipeline`, this requests a chunk only when the kernel has taken the last one, which may then be freed. */
+/**
+ * Writes the chunks and ends the request. Unlike Node's `pipeline`, it only requests a chunk once the kernel has taken
+ * the previous one, so the producer can free that one.
+ */
 async function writeBody(outgoing: ClientRequest, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const chunk of chunks) {
     await new Promise<void>((resolve, reject) => {

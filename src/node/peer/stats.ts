@@ -23,7 +23,8 @@ export class PeerStats {
   readonly #sent = new RateWindow();
   readonly #received = new RateWindow();
   /**
-   * Only traffic and `becameLeader` change this, as in etcd. A leader that lost its quorum still reports StateLeader.
+   * Only traffic and `onBecameLeader` change the state, as in etcd. So a leader that has lost its quorum still reports
+   * StateLeader.
    */
   #state: State = "StateFollower";
   #leader = 0n;
@@ -45,7 +46,7 @@ export class PeerStats {
     this.#leaderSinceMs = nowMs;
   }
 
-  /** Only a leader sends appends. */
+  /** Counts an append. Only a leader sends appends, so this also marks the member as the leader. */
   sentAppend(bytes: number, nowMs: number): void {
     this.becameLeader(nowMs);
     this.#sent.add(bytes, nowMs);
@@ -78,7 +79,7 @@ export class PeerStats {
     return this.#counters.get(id) ?? this.#unknownSenders;
   }
 
-  /** ID 0 stands for all unknown senders. */
+  /** Returns the counters by member ID. ID 0 stands for all unknown senders. */
   allCounters(): ReadonlyMap<bigint, PeerCounters> {
     return new Map([...this.#counters, [0n, this.#unknownSenders]]);
   }

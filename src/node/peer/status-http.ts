@@ -1,4 +1,7 @@
-/** The peer path that members read for their status pages. etcd lacks it, so an etcd member shows only its version. */
+/**
+ * The peer path that members read for their status pages. etcd does not serve it, so we only show an etcd member's
+ * version.
+ */
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { getVersion } from "./cluster-http.ts";
@@ -6,11 +9,11 @@ import type { PeerReport } from "./ports.ts";
 
 export const STATUS_PATH = "/quorate/status";
 
-/** This fits the lags of a thousand members. */
+/** Enough for the lags of a thousand members. */
 const RESPONSE_BYTES_MAX = 64 * 1024;
 const RELEASE = /^\d[\w.+-]{0,31}$/;
 
-/** Asks the member at `peerUrl`, and leaves out every malformed field. Rejects if the member does not respond. */
+/** Fetches the status of the member at `peerUrl`, leaving out malformed fields. Rejects if it does not respond. */
 export async function getReport(peerUrl: string, options: MemberRequestOptions): Promise<PeerReport> {
   const request = { method: "GET", path: STATUS_PATH, responseBytesMax: RESPONSE_BYTES_MAX } as const;
   const { status, body } = await requestMember(peerUrl, request, options);

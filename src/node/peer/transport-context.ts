@@ -36,7 +36,9 @@ export class TransportContext {
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   readonly messageBytesMax: number;
-  /** For the pipelines, probes and version requests. A TLS handshake costs as much as dozens of writes. */
+  /**
+   * Reusable connections for pipelines, probes and version requests. A TLS handshake costs as much as dozens of writes.
+   */
   readonly pool = new ConnectionPool();
   readonly #allowances = new WeakMap<DialTarget, HandshakeAllowance>();
   readonly #headers: OutgoingHttpHeaders;
@@ -90,14 +92,14 @@ export class TransportContext {
     return { tls: this.tls, dialTimeoutMs: this.dialTimeoutMs, allowance };
   }
 
-  /** Ignores senders that are not members, which bounds the map. */
+  /** Remembers a peer's `X-Server-Version`. Senders that are not members are ignored, so the map stays bounded. */
   recordVersion(peerId: bigint, { headers }: IncomingMessage): void {
     const version = headers["x-server-version"];
     const isPeer = peerId !== this.id && this.sink.members.some(({ id }) => id === peerId);
     if (isPeer && typeof version === "string") this.peerVersions.set(peerId, version);
   }
 
-  /** Reads a peer's response. @throws the peer's reason unless the status is 204. */
+  /** Reads a peer's response, and throws an error with the peer's reason unless the status is 204. */
   async checkAccepted(response: IncomingMessage, peerId: bigint): Promise<void> {
     const text = (await readBody(response, ERROR_TEXT_BYTES_MAX)).toString("utf8").trimEnd();
     const status = response.statusCode ?? 0;

@@ -57,14 +57,17 @@ export class PeerTransport implements PeerDirectory {
     return this.#context.pool;
   }
 
-  /** Transfers that are running or succeeded in the last 30 s. The log must not be compacted during them. */
+  /**
+   * The number of transfers that are running, or whose receiver may still be installing the snapshot (at least 30 s).
+   * The log must not be compacted unless this is 0.
+   */
   get snapshotsInFlight(): number {
     return this.#snapshots.inFlight;
   }
 
   /**
-   * Never blocks. Messages that cannot be queued are dropped and reported to the sink. Local messages and messages to
-   * ID 0 are skipped. Snapshots need `sendSnapshot`.
+   * Sends messages without blocking. Messages that cannot be queued are dropped and reported to the sink. Local
+   * messages and messages to ID 0 are skipped. Use `sendSnapshot` for snapshots.
    */
   send(messages: readonly Message[]): void {
     const now = Date.now();
@@ -116,7 +119,7 @@ export class PeerTransport implements PeerDirectory {
   updatePeer(id: bigint, peerUrls: readonly string[]): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) {
-      // None of the peer's earlier URLs was usable.
+      // The peer was never added, because none of its earlier URLs was usable.
       this.addPeer(id, peerUrls);
       return;
     }
@@ -126,9 +129,9 @@ export class PeerTransport implements PeerDirectory {
     this.#log(MSG.peerUpdated, id, peerUrls);
   }
 
-  /** Later stream requests from this ID get 410 if `PeerSink.isRemoved` is true for it. */
+  /** Disconnects from a peer. Its later stream requests get 410 if `PeerSink.isRemoved` is true for it. */
   removePeer(id: bigint): void {
-    // A snapshot removes all peers and adds them again. Their versions must outlast that.
+    // Installing a snapshot removes all peers and adds them again, so only forget the version after a real removal.
     if (this.#context.sink.isRemoved(id)) this.#context.peerVersions.delete(id);
     const peer = this.#peers.get(id);
     this.#remotes.get(id)?.stop();
@@ -152,7 +155,7 @@ export class PeerTransport implements PeerDirectory {
     return this.#peers.get(id)?.link.activeSince;
   }
 
-  /** @returns false for paths outside `/raft`. */
+  /** Serves a request under `/raft`. Returns false, without responding, for any other path. */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     return this.#handler.handle(request, response);
   }
@@ -183,7 +186,7 @@ export class PeerTransport implements PeerDirectory {
     this.#context.pool.close();
   }
 
-  /** Reports each unreachable peer once, in a microtask. */
+  /** Records a dropped message. Each unreachable peer is reported to the sink once, in a microtask. */
   #drop(m: Message): void {
     this.#context.stats.counters(m.to).sentFailures += 1;
     this.#context.logger.debug(
@@ -204,7 +207,7 @@ export class PeerTransport implements PeerDirectory {
     this.#unreachable.add(m.to);
   }
 
-  /** Skips invalid URLs, which only unknown senders can supply. */
+  /** Parses the URLs and skips invalid ones, which only unknown senders can supply. */
   #usable(id: bigint, peerUrls: readonly string[]): DialTarget[] {
     const urls = peerUrls.toSorted().map(dialTarget);
     const usable = urls.filter((url) => url !== undefined);

@@ -19,7 +19,10 @@ export class UrlPicker<T> {
     return must(this.#urls[this.#picked], () => "a peer has no URL");
   }
 
-  /** Advances only if `url` is still current, because several connections may report the same failure. */
+  /**
+   * Moves on to the next URL, but only if `url` is still the current one. Several connections may report the same
+   * failure.
+   */
   unreachable(url: T): void {
     if (url === this.pick()) this.#picked = (this.#picked + 1) % this.#urls.length;
   }

@@ -11,7 +11,7 @@ const LOCAL = known(ETCD_VERSION);
 const LOCAL_MINIMUM = known(MIN_CLUSTER_VERSION);
 const FIRST_WITH_STREAMS = known("2.1.0");
 
-/** Takes the values of `X-Server-Version` and `X-Min-Cluster-Version`. */
+/** Whether we can work with a peer, given its `X-Server-Version` and `X-Min-Cluster-Version` headers. */
 export function isCompatible(server: string | undefined, minimum: string | undefined): boolean {
   const remote = parseVersion(server ?? OLDEST);
   const remoteMinimum = parseVersion(minimum ?? OLDEST);
@@ -19,7 +19,7 @@ export function isCompatible(server: string | undefined, minimum: string | undef
   return compareMinors(remote, LOCAL_MINIMUM) >= 0 && compareMinors(remoteMinimum, LOCAL) <= 0;
 }
 
-/** @param server The `X-Server-Version` of the response to a stream request. */
+/** Whether a peer supports streams, given the `X-Server-Version` of its response to a stream request. */
 export function hasStreams(server: string | undefined): boolean {
   const remote = parseVersion(server ?? OLDEST);
   return remote !== undefined && compareMinors(remote, FIRST_WITH_STREAMS) >= 0;

@@ -47,7 +47,7 @@ export class Applier {
     this.#lastAtStart = { index: last?.index ?? 0, term: last?.term ?? 0 };
   }
 
-  /** @param now The local time, for TTLs. */
+  /** Applies the entries in order. @param now The local time, for TTLs. */
   apply(entries: readonly Entry[], now: Now): void {
     for (const entry of entries) {
       this.#v3.begin(entry);
@@ -59,7 +59,7 @@ export class Applier {
     }
   }
 
-  /** Releases the answers that waited for an alarm. */
+  /** Releases the responses that were waiting for an alarm. */
   release(): void {
     this.#v3.release();
   }
@@ -123,7 +123,7 @@ export class Applier {
     if (ticket !== undefined) this.#context.effects.answer(ticket, { type: "applied", result });
   }
 
-  /** Treats an unreadable entry as empty. */
+  /** Decodes an entry. An unreadable entry is logged and treated as empty. */
   #read({ index, data }: Entry): EntryPayload {
     try {
       return decodePayload(data);
@@ -220,7 +220,7 @@ export class Applier {
     return cluster.applyChecked(change, now);
   }
 
-  /** Returns undefined for an unreadable or joint change. etcd crashes on both. */
+  /** Decodes a membership change. Returns undefined for an unreadable or joint change, both of which crash etcd. */
   #readChange(entry: Entry): ConfChangeV1 | undefined {
     const change = orRefusal(() => confChangeIn(entry));
     if (!(change instanceof RefusedError) && change?.version === 1) return change;
@@ -253,8 +253,8 @@ export class Applier {
   }
 
   /**
-   * Returns undefined if no local request waits for the entry. Entries that were in the log at start-up never match,
-   * because their ids can recur if the clock was set back.
+   * Takes the ticket of the local request that is waiting for this entry, if there is one. Entries that were already in
+   * the log at start-up never match, because their ids can recur if the clock was set back.
    */
   #ticketOf(id: bigint, { index, term }: Entry): number | undefined {
     if (index <= this.#lastAtStart.index && term <= this.#lastAtStart.term) return undefined;

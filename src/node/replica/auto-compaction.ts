@@ -12,13 +12,16 @@ const SAMPLES = 10;
 export interface CompactionPlan {
   /** How often to call `poll`. */
   readonly intervalMs: number;
-  /** @returns The revision to compact now, if any. */
+  /** Returns the revision to compact now, if any. */
   poll(now: number, revision: number, isLeader: boolean): number | undefined;
   /** Records that the revision from `poll` was compacted. */
   done(now: number, revision: number): void;
 }
 
-/** All times are monotonic milliseconds. @param revision The current revision. */
+/**
+ * Creates the plan for the configured mode. All times are monotonic milliseconds.
+ * @param revision The current revision.
+ */
 export function compactionPlan(options: AutoCompaction, now: number, revision: number): CompactionPlan {
   return options.mode === "periodic"
     ? new Periodic(options.periodMs, now, revision)

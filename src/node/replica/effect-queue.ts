@@ -19,15 +19,15 @@ export class EffectQueue {
     this.#answers.push({ ticket, outcome });
   }
 
-  /** Removes and returns the answer to one of the replica's own requests. */
+  /** Removes and returns the outcome of one of the replica's own requests. */
   takeAnswer(ticket: number): Outcome | undefined {
     const at = this.#answers.findIndex((answer) => answer.ticket === ticket);
     return at === -1 ? undefined : this.#answers.splice(at, 1)[0]?.outcome;
   }
 
   /**
-   * Drains the queue. Messages and answers come last, as one effect each. By then new peers are known to the transport,
-   * and writes have started.
+   * Drains the queue. Messages and responses come last, as one effect each, so that the transport already knows any new
+   * peers and the writes have started.
    */
   take(): readonly Effect[] {
     const effects = this.#effects;

@@ -11,7 +11,7 @@ import { decodeRequest } from "#wire/proto/request-codec.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { attributesOwner, VERSION_KEY } from "../membership/store-keys.ts";
 
-/** @param version The version of the member that would receive the entries. */
+/** Returns the last of the entries that would crash a member of this version, if any. */
 export function lastFatalEntry(entries: readonly Entry[], version: string | undefined): Entry | undefined {
   if (entries.length === 0 || !crashesOnV2(version)) return undefined;
   return entries.findLast(({ type, data }) => type === EntryType.normal && isFatal(data, version));

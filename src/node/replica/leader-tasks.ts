@@ -80,8 +80,9 @@ export class LeaderTasks {
   }
 
   /**
-   * etcd confirms its leadership before it revokes leases. Here the revocation enters the leader's own log in the same
-   * step that finds the lease expired. If another member leads by then, the entry is never committed.
+   * Proposes to revoke expired leases, and proposes checkpoints. etcd confirms its leadership before it revokes leases.
+   * We need not, because the revocation enters the leader's own log in the same step that finds the lease expired. If
+   * another member has become the leader by then, the entry is never committed.
    */
   #expireLeases(now: number): void {
     const { state, core, requests } = this.#context;

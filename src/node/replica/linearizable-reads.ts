@@ -42,7 +42,7 @@ export class LinearizableReads {
     core.readIndex(contextOf(id));
   }
 
-  /** Abandons the current round. @returns Its tickets, which the caller must fail. */
+  /** Abandons the current round after a leader change. Returns its tickets, which the caller must fail. */
   leaderChanged(): readonly number[] {
     const round = this.#round;
     this.#round = undefined;
@@ -80,7 +80,7 @@ function contextOf(id: bigint): Uint8Array {
   return bytes;
 }
 
-/** Returns undefined for a malformed context. */
+/** Returns the round's id, or undefined if the context is malformed. */
 function idIn(context: Uint8Array): bigint | undefined {
   if (context.length !== CONTEXT_BYTES) return undefined;
   return new DataView(context.buffer, context.byteOffset).getBigUint64(0);

@@ -49,7 +49,7 @@ export function repairMembers(backend: Backend, { members, removedIds, version }
   if (version !== undefined) storeVersion(backend, version);
 }
 
-/** The stored members, without unreadable rows. */
+/** Returns the stored members, skipping unreadable rows. */
 export function readMembers(backend: Backend): readonly Member[] {
   return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
 }
@@ -66,14 +66,14 @@ export function storeRemoval(backend: Backend, id: bigint): void {
   backend.put("members_removed", key, REMOVED);
 }
 
-/** From 3.6 on, the cluster version is also the storage version. */
+/** Stores the cluster version. From 3.6 on, it is also the storage version. */
 export function storeVersion(backend: Backend, version: string): void {
   backend.put("cluster", VERSION, utf8Encode(version));
   if (isAtLeast(version, "3.6")) backend.put("meta", STORAGE_VERSION, utf8Encode(version));
   else backend.delete("meta", STORAGE_VERSION);
 }
 
-/** Empty if the database has no cluster version. */
+/** Returns the cluster version, or an empty string if the database has none. */
 export function readVersion(backend: Backend): string {
   return utf8Decode(backend.get("cluster", VERSION) ?? new Uint8Array());
 }
@@ -83,7 +83,7 @@ export function storeDowngrade(backend: Backend, { isEnabled, targetVersion }: D
   backend.put("cluster", DOWNGRADE, utf8Encode(json));
 }
 
-/** Treats an unreadable record as absent. */
+/** Returns the downgrade state. An unreadable record is treated as absent. */
 export function readDowngrade(backend: Backend): Downgrade {
   const bytes = backend.get("cluster", DOWNGRADE);
   const { enabled, "target-version": target } = (bytes && parseJsonObject(utf8Decode(bytes))) ?? {};

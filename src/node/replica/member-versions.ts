@@ -1,4 +1,7 @@
-/** A live view of the versions in the cluster, and of what this member presents and writes because of them. Pure. */
+/**
+ * A live view of the versions in the cluster. They decide which version this member presents, and which entries it may
+ * write. Pure.
+ */
 
 import type { Entry, NodeId } from "#raft/message.ts";
 import { isAtLeast } from "#wire/proto/etcd-version.ts";
@@ -8,7 +11,7 @@ import type { ReplicaSettings } from "./replica-options.ts";
 import type { ReplicatedState } from "./replicated-state.ts";
 
 export class MemberVersions {
-  /** The own version of each peer that has connected. */
+  /** The server version of each peer that has connected. */
   readonly peers: ReadonlyMap<NodeId, string>;
   readonly #settings: ReplicaSettings;
   readonly #state: ReplicatedState;
@@ -25,9 +28,11 @@ export class MemberVersions {
   }
 
   /**
-   * The leader makes the lowest version of all members the cluster version. Matching the newest peer therefore leaves
-   * that decision to the others. A downgrade ends only when every member reports its target. A member with v2
-   * keys does not follow, so that they are writable again once the newer peer has left.
+   * The version that this member reports to the leader, which makes the lowest of all reports the cluster version. By
+   * matching its newest peer, this member leaves that decision to the others.
+   *
+   * There are two exceptions. A downgrade only ends once every member reports the target version. And a member with v2
+   * keys does not follow a newer peer, so that the keys are writable again once that peer has left.
    */
   get forLeader(): string {
     const { cluster, downgrade, store } = this.#state;
@@ -35,15 +40,18 @@ export class MemberVersions {
     return presentedVersion(this.#settings, [cluster.version, ...this.peers.values()]);
   }
 
-  /** False if a member runs etcd 3.6 or later, or acts as it. Such a member also rules out etcd 3.4. */
+  /**
+   * Whether v2 entries may be proposed. They may not if a member runs etcd 3.6 or later, or presents such a version. In
+   * that case the cluster has no etcd 3.4 either, which would need them.
+   */
   get allowsV2(): boolean {
     for (const version of this.peers.values()) if (isAtLeast(version, "3.6")) return false;
     return !isAtLeast(this.#settings.version, "3.6") && !isAtLeast(this.#state.cluster.version, "3.6");
   }
 
   /**
-   * Whether a commit needs a voter that has never run. If that voter turns out to be etcd 3.6, a v2 entry can be neither
-   * sent nor committed, and blocks the log for good.
+   * Whether a quorum needs a voter that has never run. If that voter turns out to be etcd 3.6, a v2 entry can be
+   * neither sent to it nor committed, and blocks the log forever.
    */
   get needsUnknownVoter(): boolean {
     const voters = this.#state.cluster.members.filter(({ isLearner }) => !isLearner);
@@ -51,7 +59,10 @@ export class MemberVersions {
     return known.length <= voters.length / 2;
   }
 
-  /** Whether a peer's proposal may enter the log. Below cluster version 3.7, older members may still publish themselves. */
+  /**
+   * Whether a peer's proposal may enter the log. Below cluster version 3.7, older members may still publish their
+   * attributes with a v2 entry.
+   */
   admits(entries: readonly Entry[]): boolean {
     if (this.allowsV2) return true;
     const reader = isAtLeast(this.#state.cluster.version, "3.7") ? "3.7.0" : "3.6.0";

@@ -1,7 +1,7 @@
 /**
- * The unanswered local requests, indexed by ticket and by their encoded bytes. Pure.
+ * The local requests that are waiting for a response, indexed by ticket and by their encoded bytes. Pure.
  *
- * On the leader, a committed entry holds the very array that was proposed, so it needs no decoding. A follower gets a
+ * On the leader, a committed entry holds the same array that was proposed, so it needs no decoding. A follower gets a
  * copy back from the leader and finds the request by its id.
  */
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
@@ -55,7 +55,7 @@ export class PendingRequests {
     else this.#lastDeadline = pending.deadline;
   }
 
-  /** Removes a request by the identity of its array, not by content. */
+  /** Removes and returns the request with this very array. Arrays are compared by identity, not by content. */
   takeByData(data: Uint8Array): Pending | undefined {
     const pending = this.#byData.get(data);
     if (pending !== undefined) this.#remove(pending);

@@ -9,7 +9,10 @@ import type { PendingRequests } from "./pending-requests.ts";
 
 /** The core accepts or drops a batch as a whole. A batch holds at least one proposal. */
 const BATCH_BYTES_MAX = 2 ** 20;
-/** Batches per turn. The transport might drop more on the way to the leader (`src/node/peer/streams/stream-writer.ts`). */
+/**
+ * The most batches per turn. With more, the transport might drop some on the way to the leader
+ * (`src/node/peer/streams/stream-writer.ts`).
+ */
 const BATCHES_MAX = 16;
 
 interface Waiting {
@@ -60,7 +63,7 @@ export class ProposalQueue {
     if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(({ ticket }) => pending.has(ticket));
   }
 
-  /** @returns The position after the batch that starts at `from`, or undefined if the core dropped the batch. */
+  /** Proposes the batch that starts at `from`. Returns the position after it, or undefined if the core dropped it. */
   #takeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
     const batch: Uint8Array[] = [];
     let bytes = 0;

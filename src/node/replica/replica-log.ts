@@ -1,8 +1,9 @@
 /**
  * The in-memory copy of the stored log that the Raft core reads. Pure.
  *
- * A peer gets a fresh snapshot, not the last saved one. The peer then needs fewer entries, and the saved snapshot need
- * not stay in memory (etcd `server/etcdserver/snapshot_merge.go`). The core retries while the snapshot is being built.
+ * A peer gets a fresh snapshot, not the last saved one. That way the peer needs fewer entries afterwards, and the saved
+ * snapshot need not stay in memory (etcd `server/etcdserver/snapshot_merge.go`). The core keeps asking while the
+ * snapshot is being built.
  */
 import type { ConfState } from "#raft/conf.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
@@ -62,7 +63,10 @@ export class ReplicaLog extends MemoryStorage<typeof UNAVAILABLE> {
     this.#offered = undefined;
   }
 
-  /** Drops a snapshot with an outdated configuration. A new member rejects a snapshot that does not list it. */
+  /**
+   * Drops the offered snapshot if its configuration is outdated, because a new member rejects a snapshot that does not
+   * list it.
+   */
   withdrawIfOutdated(confState: ConfState): void {
     if (this.#offered?.confState !== confState) this.withdraw();
   }
@@ -78,7 +82,7 @@ export class ReplicaLog extends MemoryStorage<typeof UNAVAILABLE> {
   replaceBy(snapshot: Snapshot): void {
     this.withdraw();
     this.isSnapshotWanted = false;
-    // The data is already in the tree.
+    // The snapshot's data is restored into the v2 tree, so the log need not keep it.
     this.applySnapshot({ ...snapshot, data: NO_BYTES });
   }
 

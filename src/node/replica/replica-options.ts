@@ -32,7 +32,7 @@ export interface PeerConnections {
   readonly snapshotsInFlight: number;
 }
 
-/** Times the application of entries, since a replica has no clock. */
+/** Measures how long entries take to apply. The driver supplies it, because a replica has no clock. */
 export interface ApplyMeter {
   applyBegins(): void;
   /** @param operation For example `PUT` (v2) or `Put` (v3). */
@@ -65,7 +65,7 @@ export interface ReplicaSettings extends VersionRange {
   readonly random: (limit: number) => number;
 }
 
-/** Adds the initial state. The replica keeps no reference to this object. */
+/** The settings and the initial state. The replica keeps no reference to this object. */
 export interface ReplicaOptions extends ReplicaSettings {
   readonly stored: StoredState;
   /** Must be at least as recent as the stored snapshot. */

@@ -74,7 +74,9 @@ export class Replica {
   #now: Now;
 
   readonly #effects = new EffectQueue();
-  /** Unfinished writes, oldest first. A write without `mustSync` is listed only after one with it. */
+  /**
+   * Unfinished writes, oldest first. A write without `mustSync` is only listed if it has to wait for an earlier write.
+   */
   #writes: DiskWrite[] = [];
   /** When this member last became the leader, in monotonic milliseconds. */
   #electedAt: number | undefined = undefined;
@@ -194,7 +196,7 @@ export class Replica {
     }
   }
 
-  /** One heartbeat interval has passed. */
+  /** Call once per heartbeat interval. */
   tick(): void {
     this.#core.tick();
     this.#log.tick();
@@ -219,12 +221,12 @@ export class Replica {
       logger.warn(() => `rejected Raft message from removed member ${hex(m.from)}`);
       return;
     }
-    // No member proposes a joint change, and etcd's could not apply one.
+    // No member proposes a joint change, and an etcd member could not apply it.
     if (m.type === MessageType.prop && m.entries.some(({ type }) => type === EntryType.confChangeV2)) {
       logger.error(() => `dropped a proposal from ${hex(m.from)}: it contains a ConfChangeV2`);
       return;
     }
-    // The entry would be withheld from newer members, so it might never be committed.
+    // A v2 entry would be withheld from newer members, so it might never be committed.
     if (m.type === MessageType.prop && !this.versions.admits(m.entries)) {
       logger.warn(
         () => `dropped a proposal from ${hex(m.from)}: etcd 3.6 and later cannot apply its v2 request`,
@@ -280,7 +282,8 @@ export class Replica {
 
   /** Completes a `sendSnapshot` effect. */
   reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
-    // The snapshot's database view may be missing. Retries would keep it on offer, so build a new snapshot.
+    // The transfer may have failed because the snapshot's database view is missing. Retries would keep that snapshot on
+    // offer, so withdraw it and build a new one.
     if (result === "failed") this.#log.withdraw();
     this.#core.reportSnapshot(id, result);
   }
@@ -352,7 +355,9 @@ export class Replica {
     }
   }
 
-  /** @param m A term of 0 means that the hard state is unchanged. */
+  /**
+   * Turns a storage message from the core into a `write` effect. A term of 0 means that the hard state is unchanged.
+   */
   #write(m: Message, mustSync: boolean): void {
     const { term, vote, commit, entries, snapshot, responses } = m;
     const hardState = term === 0 ? undefined : { term, vote, commit };
@@ -395,7 +400,10 @@ export class Replica {
     else if (!this.#withholds(m)) this.#effects.send(m);
   }
 
-  /** Keeps entries from a peer that they would crash. Once they are compacted, Raft sends that peer a snapshot. */
+  /**
+   * Returns true if the message must not be sent, because one of its entries would crash the peer. The log is then
+   * compacted past that entry once it is applied, so that Raft sends the peer a snapshot instead.
+   */
   #withholds({ type, to, entries }: Message): boolean {
     if (type !== MessageType.app && type !== MessageType.prop) return false;
     const fatal = lastFatalEntry(entries, this.versions.peers.get(to));

@@ -26,7 +26,10 @@ export class ReplicatedState {
   appliedTerm = 0;
   /** The index of the last entry that changed the storage version. */
   storageChangedAt = 0;
-  /** The configuration at `applied`. The core may already use that of a snapshot that is not installed yet. */
+  /**
+   * The configuration at `applied`. The core may be ahead, and already use the configuration of a snapshot that is not
+   * installed yet.
+   */
   confState = EMPTY_CONF_STATE;
 
   /** @param initialMembers The members known from bootstrap. @throws RefusedError v2_snapshot */
@@ -42,7 +45,11 @@ export class ReplicatedState {
     if (snapshot !== undefined) this.restore(snapshot, v3);
   }
 
-  /** @param v3 The state from the snapshot's database. @throws RefusedError v2_snapshot */
+  /**
+   * Replaces the state with a snapshot.
+   * @param v3 The state from the snapshot's database.
+   * @throws RefusedError v2_snapshot
+   */
   restore({ index, term, confState, data }: Snapshot, v3: V3Machine): void {
     assert(
       v3.backend.consistentIndex >= index,
@@ -58,7 +65,10 @@ export class ReplicatedState {
     this.confState = confState;
   }
 
-  /** A restored backup has its version only in the database. An etcd leader reads it there, and never proposes it. */
+  /**
+   * Copies the cluster version from the database to the v2 tree. After a backup is restored, only the database has the
+   * version. An etcd leader reads it from there, and so never proposes it.
+   */
   #adoptStoredVersion(): void {
     const val = readVersion(this.v3.backend);
     if (this.cluster.version !== undefined || !isAtLeast(val, "3.6")) return;
@@ -66,7 +76,7 @@ export class ReplicatedState {
   }
 }
 
-/** Parses a snapshot's data in full. @returns Its membership, or the reason why it cannot be restored. */
+/** Parses all of a snapshot's data. Returns its membership, or the reason why it cannot be restored. */
 export function clusterIn(data: Uint8Array): Cluster | RefusedError {
   return orRefusal(() => {
     const store = new TreeStore();

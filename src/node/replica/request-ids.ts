@@ -31,7 +31,10 @@ export class RequestIds {
     return this.#prefix | BigInt(suffix);
   }
 
-  /** Returns undefined for another member's request, unless both member ids end in the same 16 bits. */
+  /**
+   * Returns the suffix of an id. Returns undefined for another member's request, unless both member ids end in the same
+   * 16 bits.
+   */
   suffixOf(id: bigint): number | undefined {
     return id >> SUFFIX_BITS === this.#prefix >> SUFFIX_BITS
       ? Number(BigInt.asUintN(Number(SUFFIX_BITS), id))

@@ -1,4 +1,4 @@
-/** Encodes local requests and admits or rejects them. Each gets a ticket that identifies its answer. Pure. */
+/** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
@@ -20,7 +20,10 @@ import type { PendingRequests } from "./pending-requests.ts";
 import type { ProposalQueue } from "./proposal-queue.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** Proposals are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
+/**
+ * Proposals are rejected while more than this many committed entries have not been applied (etcd
+ * maxGapBetweenApplyAndCommitIndex).
+ */
 const APPLY_GAP_MAX = 5_000;
 
 /** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */
@@ -71,7 +74,7 @@ export class Requests {
     const ticket = ids.next();
     const full = this.#v3Request(ticket, kind, request, caller);
     const data = encodeInternalRaftRequest(full);
-    // The limit for clients must not keep a member from publishing itself.
+    // The size limit is meant for clients, and must not keep a member from publishing its attributes.
     const isLimited = kind !== "clusterMemberAttrSet";
     if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {
       effects.answer(ticket, TOO_LARGE);
@@ -125,7 +128,7 @@ export class Requests {
     return newInternalRaftRequest({ header, [kind]: request });
   }
 
-  /** @returns False if the request was rejected. Its answer is then already queued. */
+  /** Registers a request as pending. Returns false if it was rejected, in which case the failure is already queued. */
   #admit(
     ticket: number,
     data: Uint8Array,

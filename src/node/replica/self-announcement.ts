@@ -47,7 +47,10 @@ export class SelfAnnouncement {
     }
   }
 
-  /** Call before proposals leave. The member learns the versions in its cluster while it waits for a leader. */
+  /**
+   * Switches a queued announcement to the other form if necessary, because the member only learns the versions in its
+   * cluster while it waits for a leader. Call before proposals are flushed.
+   */
   revise(): void {
     if (this.#status === "done" || this.#chooseForm() === this.#form) return;
     if (this.#status !== "due" && this.#proposals.isWaiting(this.#status)) {
@@ -57,7 +60,7 @@ export class SelfAnnouncement {
     this.proposeIfDue();
   }
 
-  /** Call when a request times out. @returns Whether that request was the announcement. */
+  /** Call when a request times out. Returns true if it was the announcement, which is then due again. */
   expired(ticket: number): boolean {
     if (ticket !== this.#status) return false;
     this.#status = "due";
@@ -73,7 +76,7 @@ export class SelfAnnouncement {
     else this.#end();
   }
 
-  /** Call after a snapshot was installed. It may contain the announcement, which then gets no answer. */
+  /** Call after a snapshot was installed. If the snapshot already contains the announcement, no response will come. */
   installed(): void {
     const { memberId, attributes } = this.#context.settings;
     const known = this.#context.state.cluster.member(memberId);
@@ -82,8 +85,9 @@ export class SelfAnnouncement {
   }
 
   /**
-   * etcd 3.6 reads attributes from its database, where 3.5.16 did not store them. etcd members repair that when they
-   * restart for the upgrade, but this member keeps running.
+   * Whether the cluster has moved to 3.6 since the last announcement. etcd 3.6 reads attributes from its database,
+   * where 3.5.16 did not store them. etcd members publish again when they restart for the upgrade, but this member
+   * keeps running.
    */
   get #mayBeForgotten(): boolean {
     return !isAtLeast(this.#publishedAt, "3.6") && isAtLeast(this.#context.state.cluster.version, "3.6");
@@ -92,7 +96,8 @@ export class SelfAnnouncement {
   #chooseForm(): Form {
     const { core, state, versions } = this.#context;
     if (!versions.allowsV2 || canBeProposed("clusterMemberAttrSet", state.cluster.version)) return "v3";
-    // The first entries show a new member the cluster version. An older leader already implies it.
+    // A new member learns the cluster version from its first entries, so wait for them. If the leader is older than
+    // 3.5, we already know that the form must be v2.
     return state.applied === 0 && isAtLeast(versions.peers.get(core.raft.leader), "3.5") ? "undecided" : "v2";
   }
 

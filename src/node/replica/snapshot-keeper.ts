@@ -10,8 +10,8 @@ import { isAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**
- * A snapshot is also saved after this many bytes of entries, which etcd does not do. Each start would otherwise read up
- * to `--snapshot-count` large entries. Afterwards, only `--snapshot-catchup-entries` stay in memory, whatever their size.
+ * Unlike etcd, we also save a snapshot after this many bytes of entries. Otherwise each start would have to read up to
+ * `--snapshot-count` large entries. After a snapshot, `--snapshot-catchup-entries` stay in memory, whatever their size.
  */
 const ENTRY_BYTES_MAX = 32 * 2 ** 20;
 
@@ -28,7 +28,10 @@ export class SnapshotKeeper {
   #lastIndex: number;
   /** The size of the entries applied since then. */
   #entryBytes = 0;
-  /** The size of the last snapshot. Waiting for as many bytes of entries bounds the cost of saving a large v2 tree. */
+  /**
+   * The size of the last snapshot. The next size-triggered snapshot waits for at least as many bytes of entries, which
+   * bounds the cost of saving a large v2 tree.
+   */
   #snapshotBytes = 0;
   #gathering: Gathering | undefined = undefined;
   #isSaving = false;
@@ -45,8 +48,9 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Drops the applied entries of a leader without peers from memory. Once its log has been compacted, a new member needs a
-   * snapshot anyway. Entries that stayed until the next snapshot would need a full garbage collection.
+   * Drops applied entries from memory if this member is a leader without peers. Once its log has been compacted, a new
+   * member needs a snapshot anyway. If the entries stayed until the next snapshot, only a full garbage collection could
+   * free them.
    */
   dropUnneededEntries(): void {
     const { core, state, log } = this.#context;
@@ -67,7 +71,8 @@ export class SnapshotKeeper {
     const isDue =
       applied - this.#lastIndex > count ||
       this.#entryBytes > Math.max(ENTRY_BYTES_MAX, this.#snapshotBytes) ||
-      // Another version may start on this data next, and could not replay the entries before a version change.
+      // Another version may be started on this data next, and it could not replay the entries from before the version
+      // change.
       state.storageChangedAt > this.#lastIndex;
     const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
@@ -93,7 +98,7 @@ export class SnapshotKeeper {
 
   saved(index: number): void {
     this.#isSaving = false;
-    // A member without peers needs no entries for them, because a new member starts from a snapshot.
+    // A member without peers need not keep any entries, because a new member starts from a snapshot.
     const kept = this.#hasPeers ? this.#context.settings.snapshotCatchUpEntries : 0;
     // Compact at least entry 1, so that an empty member gets a snapshot rather than the founding entries.
     this.#compactTo = Math.max(1, index - kept);

@@ -1,5 +1,5 @@
 /**
- * Gives a timeout its likely cause, in etcd's words. Pure. Source: etcd `server/etcdserver/server.go`
+ * Adds the likely cause to a timeout error, in etcd's words. Pure. Source: etcd `server/etcdserver/server.go`
  * (parseProposeCtxErr), `errors.go`.
  */
 
@@ -18,7 +18,10 @@ export interface TimeoutContext {
   readonly connections: PeerConnections;
 }
 
-/** @param startedAt When the request was made, in monotonic milliseconds. */
+/**
+ * Returns the outcome of a request that timed out.
+ * @param startedAt When the request was made, in monotonic milliseconds.
+ */
 export function timeoutOutcome(startedAt: number, context: TimeoutContext): Outcome {
   const suffix = reasonFor(startedAt, context);
   return { type: "failed", reason: "timeout", message: `etcdserver: request timed out${suffix}` };

@@ -12,8 +12,9 @@ interface SavedNode {
 }
 
 /**
+ * Checks that a snapshot holds no v2 keys or users. Source: etcd `membership/storev2.go` (IsMetaStoreOnly).
  * @param tree A snapshot's data: the v2 store as etcd saves it.
- * @throws RefusedError v2_content, in etcd's words. Source: etcd `membership/storev2.go` (IsMetaStoreOnly).
+ * @throws RefusedError v2_content, in etcd's words.
  */
 export function refuseV2Content(tree: Uint8Array, stage: string): void {
   const { Root: root } = JSON.parse(utf8Decode(tree)) as { readonly Root?: SavedNode };

@@ -21,7 +21,7 @@ import type { ReplicaContext } from "./replica-context.ts";
 export class V3Applier {
   readonly #context: ReplicaContext;
   readonly #applyMembership: (command: MembershipCommand) => void;
-  /** Answers that wait for a NOSPACE alarm to be raised, by the alarm's ticket. */
+  /** Responses that are held back until a NOSPACE alarm has been raised, by the alarm's ticket. */
   readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
   /** Whether the backend lacks the current entry. */
   #isNew = false;
@@ -51,7 +51,7 @@ export class V3Applier {
     storeConfState(this.#backend, this.#context.state.confState);
   }
 
-  /** @param ticket The local request that waits for the answer, if any. */
+  /** Applies a v3 request. @param ticket The local request that is waiting for the response, if any. */
   apply(request: InternalRaftRequest, index: number, ticket: number | undefined, now: Milliseconds): void {
     if (!this.#isNew) {
       // Membership requests also change the tree.
@@ -94,7 +94,7 @@ export class V3Applier {
     }
   }
 
-  /** Releases the answers whose alarm was raised or has timed out. */
+  /** Releases the held responses whose alarm has been raised or has timed out. */
   release(): void {
     for (const [alarm, { ticket, outcome }] of this.#heldBack) {
       if (this.#context.effects.takeAnswer(alarm) === undefined) continue;
@@ -104,8 +104,9 @@ export class V3Applier {
   }
 
   /**
-   * The limit for the current entry, if it adds the learner `id`. Members older than 3.6 allow one learner. A replayed
-   * entry keeps the outcome that the backend shows, because `--max-learners` may have changed since.
+   * Returns the learner limit for the current entry, which may add the learner `id`. Below cluster version 3.6, the
+   * limit is one. `--max-learners` may have changed since a replayed entry was first applied, so such an entry gets a
+   * limit that reproduces the result in the backend.
    */
   learnersMaxFor(id: bigint): number {
     const { settings, state } = this.#context;
@@ -114,7 +115,7 @@ export class V3Applier {
     return this.#isNew ? (settings.learnersMax ?? 1) : 0;
   }
 
-  /** Mirrors a change of the membership into the backend, unless that already contains the current entry. */
+  /** Mirrors a membership change into the backend, unless the backend already contains the current entry. */
   mirror<T>(store: (backend: Backend, value: T) => void, value: T): void {
     if (this.#isNew) store(this.#backend, value);
   }
@@ -132,7 +133,7 @@ export class V3Applier {
     if (ticket !== undefined) this.#context.effects.answer(ticket, outcome);
   }
 
-  /** The proposer raises the alarm before it answers, so that every member rejects the next write. */
+  /** Raises the NOSPACE alarm before the client gets its response, so that every member rejects the next write. */
   #outOfSpace(ticket: number | undefined, outcome: Outcome): void {
     if (ticket === undefined) return;
     if (this.#context.state.v3.alarms.isActive(AlarmType.nospace)) {

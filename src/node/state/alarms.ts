@@ -32,7 +32,9 @@ export class Alarms {
       .toSorted(inOrder);
   }
 
-  /** Idempotent. Returns undefined for an unknown alarm type, which would crash etcd. */
+  /**
+   * Raises an alarm, unless it is already active. Returns undefined for an unknown alarm type, which would crash etcd.
+   */
   activate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
     if (alarm !== AlarmType.nospace && alarm !== AlarmType.corrupt) return undefined;
     const member = { memberId, alarm };
@@ -44,7 +46,7 @@ export class Alarms {
     return member;
   }
 
-  /** Returns undefined if the member did not have the alarm. */
+  /** Clears an alarm. Returns undefined if the member did not have it. */
   deactivate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
     const key = keyOf({ memberId, alarm });
     const member = this.#active.get(key);

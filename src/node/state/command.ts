@@ -45,7 +45,7 @@ export type MembershipCommand = Extract<V3Command, { kind: MembershipKind }>;
 /** A command for the v3 state machines. */
 export type StoreCommand = Exclude<V3Command, { kind: MembershipKind }>;
 
-/** Whether the command changes the membership, which the replica keeps, instead of the v3 state. */
+/** Whether the command changes the membership. The replica applies such commands itself, outside the v3 state. */
 export function isMembership(command: V3Command): command is MembershipCommand {
   const { kind } = command;
   return kind === "clusterVersionSet" || kind === "clusterMemberAttrSet" || kind === "downgradeInfoSet";
@@ -68,7 +68,7 @@ function kindIn(request: InternalRaftRequest): V3Kind | undefined {
   return KINDS.find((one) => request[one] !== undefined);
 }
 
-/** Returns undefined for a kind that etcd 3.5 and older do not know. */
+/** Extracts a request's command. Returns undefined for a kind that etcd 3.5 and older do not know. */
 export function commandIn(request: InternalRaftRequest): V3Command | undefined {
   const kind = kindIn(request);
   // The compiler cannot see that `kind` and `request[kind]` belong to the same member of the union.

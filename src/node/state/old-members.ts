@@ -13,7 +13,10 @@ const SINCE_3_5: readonly V3Kind[] = [
   "downgradeInfoSet",
 ];
 
-/** @param clusterVersion For example `3.4.0`. An unknown version is treated as old. */
+/**
+ * Whether the cluster may have etcd 3.4 members.
+ * @param clusterVersion For example `3.4.0`. An unknown version is treated as old.
+ */
 export function mayHaveOldMembers(clusterVersion: string | undefined): boolean {
   return !isAtLeast(clusterVersion, "3.5");
 }

@@ -1,10 +1,12 @@
 /**
- * The permissions that each request needs. `checkApplied` runs on every member when it applies an entry. It matches
- * etcd up to 3.5.27, gaps included, because a member that rejected an entry alone would diverge. `checkProposal` runs
- * before a request enters the log and has no gaps. Pure.
- * Source: etcd `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
+ * The permissions that each request needs. Pure.
  *
- * Both throw RpcError userEmpty, userNotFound, authOldRevision, permissionDenied.
+ * `checkApplied` runs on every member when it applies an entry. It makes the same checks as etcd up to 3.5.27, and
+ * skips the same ones, because a member that was the only one to reject an entry would diverge. `checkProposal` runs
+ * before a request enters the log, and makes all checks. Both throw RpcError userEmpty, userNotFound, authOldRevision
+ * or permissionDenied.
+ *
+ * Source: etcd `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
  */
 
 import { unreachable } from "#lib/assert.ts";
@@ -26,7 +28,10 @@ export interface Permissions {
   readonly lessor: Lessor;
 }
 
-/** Skips a transaction's top-level ranges, which etcd drops on all but the serving member. See `checkReads`. */
+/**
+ * Checks a command that is being applied. It skips a transaction's top-level ranges, because etcd drops them on all but
+ * the serving member. See `checkReads`.
+ */
 export function checkApplied(
   state: Permissions,
   caller: Caller,
@@ -47,8 +52,8 @@ export function checkReads({ auth }: Permissions, caller: Caller, request: TxnRe
 }
 
 /**
- * This member's auth state may be stale. If the check fails, or if `isBeyondApplied` is true, catch up with a
- * linearizable read and check again.
+ * Checks a command before it is proposed. This member's auth state may be stale, so if the check fails, or if
+ * `needsCurrentAuthState` is true, catch up with a linearizable read and check again.
  */
 export function checkProposal(state: Permissions, caller: Caller, command: V3Command): void {
   const { auth } = state;
@@ -84,7 +89,7 @@ export function isBeyondApplied(command: V3Command): boolean {
   );
 }
 
-/** Renewing a lease bypasses the log, and needs the same permissions as revoking it. */
+/** Checks a lease renewal. It bypasses the log, and needs the same permissions as revoking the lease. */
 export function checkRenewal(state: Permissions, caller: Caller, lease: bigint): void {
   state.auth.checkUser(caller);
   checkLeaseKeys(state, caller, lease);
@@ -181,7 +186,10 @@ function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest
   }
 }
 
-/** @param withRanges False skips the top-level ranges. */
+/**
+ * Checks every condition and operation of a transaction, including nested ones.
+ * @param withRanges If false, the top-level ranges are skipped.
+ */
 export function checkWholeTxn(
   state: Permissions,
   caller: Caller,

@@ -54,7 +54,10 @@ export interface AppliedEntry {
   readonly isServing: boolean;
   /** The cluster may have etcd 3.4 members, so their stricter checks apply. */
   readonly hasOldMembers?: boolean;
-  /** etcd 3.6 and 3.7 each reject more transactions, and both store every lease checkpoint. */
+  /**
+   * Some rules depend on the version: etcd 3.6 and 3.7 each reject more transactions than the release before, and both
+   * store every lease checkpoint.
+   */
   readonly clusterVersion?: string | undefined;
 }
 
@@ -118,7 +121,9 @@ export class V3Machine {
     this.#quotaBytes = options.quotaBytes;
   }
 
-  /** Checked both before a request is proposed and when it is applied. */
+  /**
+   * Whether the command fits into the quota. This is checked both before a request is proposed and when it is applied.
+   */
   isWithinQuota({ kind, request }: V3Command): boolean {
     const cost = quotaCostOf(kind, request);
     return cost === 0 || this.backend.size + cost < this.#quotaBytes;
@@ -154,14 +159,18 @@ export class V3Machine {
       : { type: "refused", error: RPC_ERRORS.noSpace };
   }
 
-  /** Considers every member's alarms, so that all members decide alike. @throws RpcError corrupt, noSpace */
+  /**
+   * Rejects a command that an active alarm forbids. Every member's alarms count, so that all members decide alike.
+   * @throws RpcError corrupt, noSpace
+   */
   #checkAlarms({ kind, request }: StoreCommand): void {
     if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
     if (this.alarms.isActive(AlarmType.nospace) && quotaCostOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
   }
 
   /**
-   * etcd 3.6 closes the gaps of `checkApplied`. In 3.7, a top-level range that fails also prevents the writes.
+   * The extra checks of etcd 3.6, which covers the permissions that `checkApplied` skips. In 3.7, a top-level range
+   * that fails also prevents the writes.
    * @throws RpcError
    */
   #checkTxn(request: TxnRequest, caller: Caller, withRanges: boolean): void {
@@ -169,7 +178,10 @@ export class V3Machine {
     if (withRanges) this.kv.checkTxnNow(request);
   }
 
-  /** Read permissions affect only the response, because the other members do not check them. */
+  /**
+   * Applies a transaction. Missing read permissions only affect the response, because the other members do not check
+   * them.
+   */
   #applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
     const refusal = isServing ? rpcErrorOf(() => checkReads(this, caller, request)) : undefined;
     const done = this.kv.txn(request, isServing && refusal === undefined);
@@ -267,7 +279,10 @@ export class V3Machine {
     this.lessor.revoke(id);
   }
 
-  /** An unknown action or type gets an empty response. In etcd it crashes every member. */
+  /**
+   * Lists, raises or clears alarms. An unknown action or type gets an empty response, whereas in etcd it crashes every
+   * member.
+   */
   #changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
     const { alarms } = this;
     const header = this.#header();

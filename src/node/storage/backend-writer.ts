@@ -28,7 +28,10 @@ import {
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 /** Even the smallest commit logs a page of each table and of the index. */
 const COMMIT_BYTES = 3 * PAGE_BYTES;
-/** A full checkpoint waits this long for older readers. That is enough for the main thread's reads, but not for a view. */
+/**
+ * A full checkpoint waits this long for older readers. That is enough for the main thread's reads to finish, but not
+ * for a view to close.
+ */
 const READERS_WAIT_MS = 100;
 
 interface OpenFile {
@@ -54,12 +57,12 @@ export class BackendWriter {
     this.#state = attempt(this.#path, () => this.#open());
   }
 
-  /** Undefined while the writer works. */
+  /** The reason why nothing more is written, or undefined while the writer is healthy. */
   get failure(): SqliteFailure | undefined {
     return "db" in this.#state ? undefined : this.#state;
   }
 
-  /** @throws only on our own bugs. */
+  /** Executes a command. Failures are sent as messages, so this only throws on a bug of ours. */
   handle(command: WriterCommand): void {
     try {
       if ("db" in this.#state) this.#execute(command, this.#state);
@@ -70,7 +73,7 @@ export class BackendWriter {
     if (command.type === "close") this.#send({ type: "closed" });
   }
 
-  /** Releases the caller of a command that is not executed. */
+  /** Fails a command that will not be executed, so that its caller stops waiting. */
   refuse(command: WriterCommand, failure: SqliteFailure): void {
     if (command.type === "sync" || command.type === "defragment")
       this.#send({ type: "done", call: command.call, failure });
@@ -101,7 +104,8 @@ export class BackendWriter {
         readBatch(command.bytes, target);
         target.flush();
         this.#logBytes += command.bytes.length;
-        // This frees the chunk now. The thread creates so little garbage that it would keep dozens of megabytes.
+        // Free the chunk now. This thread creates so little garbage that the collector would let dozens of megabytes
+        // pile up.
         command.bytes.buffer.transfer(0);
         break;
       case "commit":
@@ -206,7 +210,7 @@ export class BackendWriter {
   }
 }
 
-/** Copies the whole log into the file. @returns false if an older reader prevents that. */
+/** Copies SQLite's whole log into the file. Returns false if an older reader prevents that. */
 function checkpointFully(db: Database.Database): boolean {
   const usualWaitMs = Number(db.pragma("busy_timeout", { simple: true }));
   db.pragma(`busy_timeout = ${READERS_WAIT_MS}`);

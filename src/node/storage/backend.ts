@@ -73,13 +73,14 @@ export interface Backend {
   /** Call it after all writes of the entry. A transaction can end only here or in `commit`. */
   setConsistentIndex(index: number, term: number): void;
 
-  /** Changes since the last commit. */
+  /** The number of changes since the last commit. */
   readonly changes: number;
   /** Ends the transaction, which may be empty. Does not wait for the disk; see `makeDurable`. */
   commit(): void;
   /**
-   * Ensures that neither the open transaction nor a later one is stored, not even by `close`. Call it after a failure,
-   * which may have interrupted an entry. The next start then replays that entry, as after a crash. `makeDurable` rejects from then on.
+   * Ensures that neither the open transaction nor any later one is stored, not even by `close`. Call it after a failure
+   * that may have interrupted an entry. The next start then replays that entry, as it would after a crash. From then
+   * on, `makeDurable` rejects.
    */
   stopCommitting(): void;
 
@@ -96,7 +97,7 @@ export interface Backend {
   makeDurable(): Promise<number>;
   /**
    * Commits, and returns a view that later writes do not affect. The caller must close it.
-   * @param isForPeer Spends a checkpoint, so that `sqliteFile` usually needs no copy.
+   * @param isForPeer Runs a checkpoint first, so that `streamSqliteFile` usually does not need to make a copy.
    * @throws RefusedError too_many_views
    */
   takeView(isForPeer?: boolean): BackendView;

@@ -11,7 +11,7 @@ const DELETE_REVISION = 3;
 const PUT = 4;
 const DELETE = 5;
 
-/** The kind of change and two numbers: main and sub, or bucket and key length. */
+/** Each change starts with its kind and two numbers: main and sub, or bucket and key length. */
 const HEAD_BYTES = 1 + 8 + 8;
 const LENGTH_BYTES = 4;
 

@@ -6,7 +6,7 @@ import { BUCKETS, KEY_BUCKET } from "./backend.ts";
 import type { Contents } from "./contents.ts";
 import { encodeRevisionKey } from "./revision-key.ts";
 
-/** Reads `contents` twice: immediately for the file size, and lazily for the pages. */
+/** Lays out a bbolt file. It reads `contents` twice: at once for the file size, and lazily for the pages. */
 export function bboltFileOf(contents: Contents): BboltFile {
   const small = BUCKETS.map((name): BboltBucket => {
     const items = contents.entries(name).map(([key, value]) => ({ key: bytesOfLatin1(key), value }));

@@ -15,7 +15,10 @@ export interface BboltStatus {
   readonly totalSize: number;
 }
 
-/** Reads the whole database, so it also detects damage. @throws RefusedError bbolt_damaged */
+/**
+ * Computes the summary. It reads the whole database, so it also detects damage.
+ * @throws RefusedError bbolt_damaged
+ */
 export function bboltStatus(database: BboltDatabase): BboltStatus {
   let hash = 0;
   let totalKey = 0;

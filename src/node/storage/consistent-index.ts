@@ -14,7 +14,7 @@ export const TERM = "term";
 /** Decodes either item. A missing item means 0. */
 const consistentIndexIn = (item: Uint8Array | undefined): number => (item?.length === 8 ? uint64Of(item) : 0);
 
-/** Both are 0 if they were never committed. etcd 3.4 does not store the term. */
+/** Reads the index and the term, which are 0 if they were never committed. etcd 3.4 does not store the term. */
 export function readConsistentIndex(backend: Pick<Backend, "get">): {
   readonly index: number;
   readonly term: number;

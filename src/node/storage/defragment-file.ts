@@ -16,7 +16,11 @@ export interface DefragmentResult {
 /** The same mode as etcd's files. */
 const MODE = 0o600;
 
-/** @param folder `member/snap`, which must not be in use. @throws RefusedError bbolt_damaged; EnvironmentError */
+/**
+ * Rewrites the current database without its free pages.
+ * @param folder `member/snap`, which must not be in use.
+ * @throws RefusedError bbolt_damaged; EnvironmentError
+ */
 export async function defragmentFile(folder: string): Promise<DefragmentResult> {
   const generation = newestGeneration(folder);
   const path = generation > 0 ? generationPath(folder, generation) : join(folder, "db");

@@ -29,7 +29,8 @@ const MODE = 0o600;
  */
 export async function exportForEtcd(folder: string): Promise<ExportResult> {
   const result = await exportDatabase(folder, join(folder, "db"));
-  // If the member stopped before it had installed its leader's database, etcd looks for that as `INDEX.snap.db`.
+  // The member may have stopped before it installed a database from the leader. etcd looks for that database under the
+  // name `INDEX.snap.db`.
   for (const received of filesEnding(".snap.sqlite", folder)) {
     const index = Number.parseInt(basename(received), 16);
     if (index > result.consistentIndex) await convertReceived(received);

@@ -19,7 +19,7 @@ export function generationPath(folder: string, generation: number): string {
   return join(folder, `v3-${paddedHex(generation)}.sqlite`);
 }
 
-/** Returns 0 if the folder has no database. */
+/** Returns the highest generation in the folder, or 0 if it has no database. */
 export function newestGeneration(folder: string): number {
   return Math.max(0, ...readdirSync(folder).map((name) => Number.parseInt(NAME.exec(name)?.[1] ?? "0", 16)));
 }
@@ -33,7 +33,7 @@ export function removeOlder(folder: string, generation: number): void {
   }
 }
 
-/** Also removes SQLite's log. Missing files are ignored. */
+/** Removes a generation's database and SQLite's auxiliary files. Missing files are ignored. */
 export function removeGeneration(folder: string, generation: number): void {
   const path = generationPath(folder, generation);
   for (const companion of COMPANIONS) rmSync(`${path}${companion}`, { force: true });

@@ -13,7 +13,10 @@ import { decodeRevisionKey, encodeRevisionKey, FINISHED_COMPACTION } from "./rev
 
 type Revisions = Pick<Contents, "revisions" | "entries">;
 
-/** Members with equal data may be at different log positions (etcd `DefaultIgnores`). */
+/**
+ * These items are not hashed, because members with equal data may be at different log positions (etcd
+ * `DefaultIgnores`).
+ */
 const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term", "storageVersion"]);
 
 /** Implements `BackendView.hash`. */
@@ -61,7 +64,7 @@ export function hashKvOf(
     const { main, isTombstone, value } = stored;
     if (main > revision) break;
     addRevision(newer, stored);
-    // A compaction keeps a tombstone at exactly its revision, so etcd counts that key as left.
+    // A compaction keeps a tombstone at exactly its revision, so etcd counts that key as live.
     if (isCompacted) changed.set(keyOf(value), !isTombstone || (isCompaction && main === revision));
   }
   const older = new Crc();
@@ -82,11 +85,13 @@ function addRevision(crc: Crc, { main, sub, isTombstone, value }: StoredRevision
 }
 
 /**
- * Returns a filter for the revisions up to `compactRevision`, to be called with each in order. It passes a revision
- * that is its key's newest and not a tombstone. Other members may already have removed the others.
+ * Returns a filter for the revisions up to `compactRevision`, which must be called with each of them in order. It
+ * passes a revision that is its key's newest and not a tombstone, because other members may already have removed the
+ * rest.
  *
- * If no key is left at the hashed revision, etcd hashes everything that the compaction kept.
- * @param changed The keys that have changed between the compaction and the hashed revision, and whether each is left.
+ * If no key is live at the hashed revision, etcd hashes everything that the compaction kept.
+ * @param changed The keys that have changed between the compaction and the hashed revision, and whether each is still
+ * live.
  */
 function keptOf(
   contents: Revisions,
@@ -94,7 +99,8 @@ function keptOf(
   changed: Map<string, boolean>,
 ): (stored: StoredRevision) => boolean {
   const isAnyLeft = [...changed.values()].includes(true);
-  // A finished compaction leaves one revision of each key. This usual case needs no further scan, and no list of all keys.
+  // A finished compaction leaves one revision of each key. In this usual case, we need neither another scan nor a list
+  // of all keys.
   const finished = contents.entries("meta").find(([name]) => name === FINISHED_COMPACTION)?.[1];
   const isFinished = finished !== undefined && decodeRevisionKey(finished).main === compactRevision;
   if (isFinished && (isAnyLeft || changed.size === 0))

@@ -18,7 +18,7 @@ export interface ImportData {
   readonly to: string;
 }
 
-/** The caller throws `refused` as a RefusedError, and `failed` as an EnvironmentError. */
+/** The caller throws `rejected` as a RefusedError, and `failed` as an EnvironmentError. */
 export type ImportResult =
   | { readonly type: "done" }
   | { readonly type: "refused" | "failed"; readonly failure: SqliteFailure };
@@ -27,7 +27,8 @@ export type ImportResult =
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 
 /**
- * Runs on its own thread, except after an upgrade. The new file is durable on success and removed on failure. Unknown buckets are skipped.
+ * Converts the bbolt file `from` to the SQLite file `to`, skipping unknown buckets. The work runs on its own thread,
+ * unless quorate's files have been upgraded. The new file is durable on success and removed on failure.
  * @param to Must not exist.
  * @throws RefusedError bbolt_damaged, revision_key: not an etcd database; EnvironmentError.
  */

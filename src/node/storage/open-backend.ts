@@ -35,14 +35,20 @@ export interface LogState {
 
 /** etcd's own database. */
 const ETCD_DATABASE = "db";
-/** Its name after the import, so that an etcd started by mistake cannot run on stale data. */
+/**
+ * The name of etcd's database after the import. It is renamed so that an etcd started by mistake cannot run on stale
+ * data.
+ */
 const IMPORTED = "db.imported-by-quorate";
 /** A marker file next to the folder. It distinguishes a lost database from one that never existed. */
 const MARK = "v3-database";
 
-/** The database that came with the snapshot of an index (etcd `snap/db.go`). */
+/** The path of the bbolt file that came with the snapshot at `index` (etcd `snap/db.go`). */
 const receivedPath = (folder: string, index: number): string => join(folder, `${paddedHex(index)}.snap.db`);
-/** The received database in our format, either converted or sent that way, and checked. */
+/**
+ * The path of a received database once it is in our format and has been checked. It was either converted or sent that
+ * way.
+ */
 const preparedPath = (folder: string, index: number): string =>
   join(folder, `${paddedHex(index)}.snap.sqlite`);
 const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
@@ -65,8 +71,9 @@ export async function openBackend(options: OpenBackendOptions, log: LogState): P
 }
 
 /**
- * Keeps only the files that came in our format with a later snapshot. The log may already have that snapshot's mark,
- * and the next start needs the file if the commit index passes the mark before the database does.
+ * Removes prepared databases, except those that arrived in our format with a snapshot after `snapshotIndex`. The log
+ * may already have that snapshot's mark, and the next start needs the file if the commit index passes the mark before
+ * the database does.
  */
 async function removePrepared(folder: string, snapshotIndex: number): Promise<void> {
   for (const path of filesEnding(".snap.sqlite", folder)) {
@@ -115,7 +122,11 @@ interface FoundDatabase {
   readonly isUnused?: boolean;
 }
 
-/** Runs before an import, so that etcd can still use a rejected directory. @throws EnvironmentError log_gone, backend_behind */
+/**
+ * Checks that the database belongs to the log. This runs before an import, so that etcd can still use a directory that
+ * we reject.
+ * @throws EnvironmentError log_gone, backend_behind
+ */
 function checkAgainstLog(
   folder: string,
   { path, consistentIndex, isUnused = false }: FoundDatabase,
@@ -203,8 +214,8 @@ async function createDatabase(options: OpenBackendOptions, snapshotIndex: number
 }
 
 /**
- * Advances an unused database to the snapshot index. This is safe because a member without a v3 database took the
- * snapshot, and such a member stops at the first v3 request.
+ * Advances an unused database to the snapshot index. No v3 data can be missing: the snapshot was taken by a member
+ * without a v3 database, and such a member stops at the first v3 request.
  */
 async function advance(
   backend: SqliteBackend,
@@ -275,7 +286,10 @@ function openNextGeneration(
   return Promise.resolve(new SqliteBackend({ ...options, generation: 1 }));
 }
 
-/** Turns a RefusedError into an EnvironmentError, because a local file has no sender to reject. */
+/**
+ * Runs `work`, and turns a RefusedError into an EnvironmentError. A damaged local file is a problem of this machine,
+ * not a bad request.
+ */
 async function readLocal<T>(path: string, work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
@@ -315,7 +329,10 @@ function isUntouched(reader: BboltDatabase): boolean {
 }
 
 const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as const;
-/** These items remain after all keys are deleted and compacted, and revisions must not restart then. */
+/**
+ * These items remain even after all keys were deleted and compacted. Such a database counts as used, because its
+ * revisions must not start again from 1.
+ */
 const COMPACTIONS = [SCHEDULED_COMPACTION, FINISHED_COMPACTION];
 const FIRST_AUTH_REVISION = 1;
 

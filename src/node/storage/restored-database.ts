@@ -27,11 +27,14 @@ export interface RestoreOptions {
    * then get a compaction error, instead of missing changes silently.
    */
   readonly bumpTo: number | undefined;
-  /** An alarm names a member of the old cluster, and would block the new cluster's writes. */
+  /** Drops all alarms. They name members of the old cluster, and would block the new cluster's writes. */
   readonly clearsAlarms?: boolean;
   /** If set, every lease gets this time to live. */
   readonly leaseTtlSeconds?: number | undefined;
-  /** Gets each encoded KeyValue. Use it only with `bumpTo`, which hides the gaps in the history. */
+  /**
+   * Given an encoded KeyValue, returns true to leave that revision out. Only use it with `bumpTo`, which hides the gaps
+   * in the history.
+   */
   readonly omitsRevision?: ((stored: Uint8Array) => boolean) | undefined;
 }
 
@@ -70,13 +73,16 @@ function extendLeases(from: BboltDatabase, ttl: number): BboltItem[] {
   }));
 }
 
-/** etcd bumps the revision by writing one without key and value, which the compaction removes. */
+/**
+ * Yields the revisions to keep. Like etcd, it bumps the revision by adding one without key and value, which the
+ * compaction later removes.
+ */
 function* bumped(from: BboltDatabase, { bumpTo, omitsRevision }: RestoreOptions): Generator<BboltItem> {
   for (const item of from.items("key")) if (omitsRevision?.(item.value) !== true) yield item;
   if (bumpTo !== undefined) yield { key: encodeRevisionKey(bumpTo, 0, false), value: new Uint8Array(0) };
 }
 
-/** Returns 0 for a database without revisions. @throws RefusedError bbolt_damaged, revision_key */
+/** Returns the newest revision, or 0 if the database has none. @throws RefusedError bbolt_damaged, revision_key */
 export function latestRevision(database: BboltDatabase): number {
   let latest: Uint8Array | undefined;
   for (const { key } of database.items("key")) latest = key;

@@ -1,11 +1,11 @@
 /**
  * Recently written revisions in order: all that are not in the file yet, and older ones up to a size limit. Pure.
  *
- * It has two halves. A full young half replaces the old one, which is evicted as a whole. Each half is a set of
- * parallel arrays, so a revision needs no object and a lookup is a binary search.
+ * The cache has two halves. When the young half is full, it replaces the old one, which is evicted as a whole. Each
+ * half is a set of parallel arrays, so a revision needs no object and a lookup is a binary search.
  *
- * An LRU cache cannot replace it: unwritten revisions must not be evicted, and scans need the order. An insert also
- * takes 70 ns here and 380 ns in lru-cache 11 (Node 26).
+ * An LRU cache would not do, because unwritten revisions must not be evicted and scans need the order. An insert also
+ * takes 70 ns here, against 380 ns in lru-cache 11 (Node 26).
  */
 import type { RevisionId, StoredRevision } from "./backend.ts";
 
@@ -14,7 +14,10 @@ const REVISION_BYTES = 60;
 
 class Half {
   bytes = 0;
-  /** Parallel arrays: main, `sub * 2` plus 1 for a tombstone, and the place of the value (no buffer once deleted). */
+  /**
+   * Parallel arrays: main, `sub * 2` plus 1 for a tombstone, and the value's location. A deleted revision has no
+   * buffer.
+   */
   readonly #mains: number[] = [];
   readonly #marks: number[] = [];
   readonly #buffers: (ArrayBufferLike | undefined)[] = [];

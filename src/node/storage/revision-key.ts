@@ -1,6 +1,6 @@
 /**
- * Keys of etcd's bucket `key`: main and sub as eight big-endian bytes each, `_` between them, and `t` after a tombstone's.
- * Their bytes are in the order of the revisions. Pure. Source: etcd `server/mvcc/revision.go`.
+ * The keys of etcd's bucket `key`: main and sub as eight big-endian bytes each, with `_` between them, and a final `t`
+ * for a tombstone. In byte order, the keys sort by revision. Pure. Source: etcd `server/mvcc/revision.go`.
  */
 import { RefusedError } from "#lib/errors.ts";
 import type { RevisionId, StoredRevision } from "./backend.ts";
@@ -28,7 +28,7 @@ export function decodeRevisionKey(key: Uint8Array): Omit<StoredRevision, "value"
   return { main, sub, isTombstone };
 }
 
-/** @returns a negative number if `a` is older. */
+/** A comparator for `sort` that puts older revisions first. */
 export function compareRevisions(a: RevisionId, b: RevisionId): number {
   return a.main - b.main || a.sub - b.sub;
 }
@@ -70,7 +70,10 @@ const malformed = (key: Uint8Array): RefusedError =>
 export const SCHEDULED_COMPACTION = "scheduledCompactRev";
 export const FINISHED_COMPACTION = "finishedCompactRev";
 
-/** A key for maps and sets. It is a number if the sub fits into its fraction, which avoids a string for each revision. */
+/**
+ * A revision as a key for maps and sets. It is usually a number with the sub in its fraction, which avoids a string for
+ * each revision.
+ */
 export type RevisionKey = number | string;
 const SUBS_IN_NUMBER = 2 ** 20;
 const MAINS_IN_NUMBER = 2 ** 32;

@@ -9,7 +9,10 @@ import { RefusedError } from "#lib/errors.ts";
 const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
 
-/** @throws RefusedError snapshot_hash, with etcd's message; a system error if the file is missing. */
+/**
+ * Checks the SHA-256 at the end of a snapshot file.
+ * @throws RefusedError snapshot_hash, with etcd's message; a system error if the file is missing.
+ */
 export async function checkSnapshotHash(path: string): Promise<void> {
   const { size } = statSync(path);
   if (size % SECTOR_BYTES !== HASH_BYTES) {

@@ -43,7 +43,10 @@ const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 /** How often a blocked `commit` checks whether the writer has failed. */
 const DISK_WAIT_MS = 1000;
-/** A view on the main thread fails after this wait, because a writer that could not start would never commit. */
+/**
+ * How long a view on the main thread waits for the writer before it fails. Without a limit, it would wait forever for a
+ * writer that could not start.
+ */
 const VIEW_WAIT_MS_MAX = 10_000;
 /** The number of revisions read from the cache at a time. */
 const SLICE_PUTS = 1000;
@@ -295,7 +298,8 @@ export class SqliteBackend implements Backend {
   }
 
   async defragment(): Promise<void> {
-    // The replacement has no free pages, and a copy of this file would take its generation number.
+    // Skip it, because the replacement has no free pages, and a defragmented copy would take the generation number that
+    // the replacement needs.
     if (this.#isReplacing) return;
     this.commit();
     await this.#call("defragment");
@@ -375,7 +379,7 @@ export class SqliteBackend implements Backend {
 
   /** Releases the transactions that the writer has committed. */
   #releaseCommitted(): void {
-    // The order matters: a commit to the next generation must not be seen before that generation.
+    // Read `committed` first. Otherwise we could see a commit to the next generation without seeing that generation.
     const committed = Atomics.load(this.#shared.words, WORD.committed);
     const generation = Atomics.load(this.#shared.words, WORD.generation);
     if (generation !== this.#generation) {

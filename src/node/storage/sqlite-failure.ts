@@ -49,7 +49,7 @@ export interface SqliteFailure extends Problem {
   readonly code: ErrorCode;
 }
 
-/** @throws `error` itself if it is our own bug, which ends the thread. */
+/** Converts an error to plain data. Rethrows it if it is a bug of ours, which ends the thread. */
 export function toFailure(path: string, error: unknown, scope?: Scope): SqliteFailure {
   const failure = sqliteFailure(path, error, scope);
   if (!(failure instanceof EnvironmentError)) throw error;

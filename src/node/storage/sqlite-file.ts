@@ -163,7 +163,10 @@ export class FileContents implements Contents {
   readonly #numberFrom: Database.Statement<[number, number], number>;
   readonly #values: Database.Statement<[number, number], Buffer<ArrayBuffer>>;
   readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
-  /** The row limit for the next slice: as many rows as would have filled the previous one, but at most twice its length. */
+  /**
+   * The row limit for the next slice: the number of rows that would have filled the previous slice, but at most twice
+   * as many as that slice had.
+   */
   #sliceRows = SLICE_ROWS_MAX;
   readonly #item: Database.Statement<[string, Uint8Array], Buffer>;
   readonly #items: Database.Statement<[string], readonly [Buffer, Buffer]>;
@@ -220,7 +223,8 @@ export class FileContents implements Contents {
       const slice = attempt(this.#path, () => this.#slice(from));
       if (slice.revisions.length === 0) return;
       yield* slice.revisions;
-      // The garbage collector would let dozens of slices pile up, and each new one would need fresh pages from the kernel.
+      // Free the slice now. The garbage collector would let dozens pile up, and each new slice would need fresh pages
+      // from the kernel.
       if (lifetime === "borrowed") slice.buffer?.transfer(0);
       next = slice.next;
     }
@@ -272,7 +276,7 @@ export class FileContents implements Contents {
   }
 }
 
-/** Opens the file for the duration of `read`, which must be synchronous. @throws as `openFile`. */
+/** Opens the file for the duration of `read`, which must be synchronous. Throws the same errors as `openFile`. */
 export function readSqlite<T>(path: string, read: (contents: FileContents) => T): T {
   const db = openFile(path, "read");
   try {
@@ -301,7 +305,7 @@ function sizesIn([, mains, marks, lengths]: Numbers): RevisionSize[] {
   });
 }
 
-/** Unlike `split`, the JSON parser creates no string for each number. */
+/** Parses a comma-separated list. Unlike `split`, the JSON parser does not create a string for each number. */
 const parseNumbers = (list: string): number[] => JSON.parse(`[${list}]`) as number[];
 
 /** Turns SQLite and file system errors into EnvironmentErrors. */

@@ -1,4 +1,7 @@
-/** The main thread's handle to a view of an SQLite backend. Each view reads on its own thread, except after an upgrade. */
+/**
+ * The main thread's handle to a view of an SQLite backend. Each view reads on its own thread, unless quorate's files
+ * have been upgraded (`isUpgraded`).
+ */
 
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,9 +32,11 @@ export class SqliteView implements BackendView {
   #failure: EnvironmentError | undefined;
 
   /**
+   * Starts the view's reader.
    * @param data The writer pauses at its barrier until the view has started its read transaction.
    * @param thread For "main", the barrier must already be ready or ended.
-   * @param rawFile The backend's current file, if it has opened it. The view may turn out to be of a later generation.
+   * @param rawFile The backend's current file, if the backend has opened it. The view may end up reading a later
+   * generation.
    */
   constructor(data: ViewData, thread: "own" | "main", rawFile: RawFile | undefined, onClose: () => void) {
     this.#folder = data.folder;
@@ -110,7 +115,8 @@ export class SqliteView implements BackendView {
     for (let position = 0; position < size; position += IN_PLACE_BYTES) {
       if (this.#isClosed) throw this.#failure ?? closed();
       const chunk = await file.read(position, Math.min(IN_PLACE_BYTES, size - position));
-      // Only the view's read transaction keeps checkpoints out of the file, so it must have outlasted the read.
+      // Only the view's read transaction keeps checkpoints from changing the file, so confirm that it was still open
+      // after the read.
       await this.#call({ type: "renew" });
       yield chunk;
     }

@@ -22,11 +22,14 @@ interface Run {
 export class FileWriter implements BatchTarget {
   readonly #putRevision: Database.Statement<Column[]>;
   readonly #putGroup: Database.Statement<Column[]>;
-  /** The columns of the revisions that wait for a full group. */
+  /** The column values of the revisions that are buffered until a group is full. */
   #group: Column[] = [];
   readonly #deleteSubs: Database.Statement<[main: number, first: number, last: number]>;
   readonly #deleteMains: Database.Statement<[first: number, last: number, sub: number]>;
-  /** The revisions that wait to be deleted with one statement. Puts and deletions never wait at the same time. */
+  /**
+   * The revisions that are buffered to be deleted with one statement. Puts and deletions are never buffered at the same
+   * time.
+   */
   #run: Run | undefined;
   readonly #put: Database.Statement<[string, Uint8Array, Uint8Array]>;
   readonly #delete: Database.Statement<[string, Uint8Array]>;
@@ -78,7 +81,7 @@ export class FileWriter implements BatchTarget {
   }
 }
 
-/** Adds a revision if it is the next one of the run. @returns whether it was. */
+/** Adds a revision to the run if it comes next, and returns whether it did. */
 function extendRun(run: Run, main: number, sub: number): boolean {
   const isNextSub = main === run.main && main === run.lastMain && sub === run.lastSub + 1;
   const isNextMain = sub === run.sub && sub === run.lastSub && main === run.lastMain + 1;

@@ -10,7 +10,7 @@ export class ThreadCalls<T> {
   readonly #pending = new Map<number, PromiseWithResolvers<T>>();
   #lastCall = 0;
 
-  /** @param send Posts the request with the given call number. */
+  /** Starts a call and returns its result. @param send Posts the request with the given call number. */
   start(send: (call: number) => void): Promise<T> {
     const pending = Promise.withResolvers<T>();
     this.#lastCall += 1;

@@ -1,15 +1,15 @@
 /**
  * A size-bounded cache of recently read values. Pure.
  *
- * It has two generations. A used value moves to the young one. When that is full, it replaces the old one, whose values
- * are evicted. A hit is therefore one Map lookup, with no list to update.
+ * It has two generations. A value that is used moves to the young generation. When that is full, it replaces the old
+ * generation, whose values are evicted. A hit is therefore one Map lookup, with no list to update.
  *
- * A value is kept only when it is read for the second time. The values of a long list are read once, and would otherwise
- * stay just long enough to need a full garbage collection.
+ * A value is kept only when it is read for the second time. The values of a large range are read once, and would
+ * otherwise stay just long enough to need a full garbage collection.
  *
- * Against lru-cache 11 on Node 26, with 290-byte values: a hit among 30,000 keys takes 53 ns instead of 108, and a miss
- * 175 ns instead of 425. A full cache has 2 MB of bookkeeping instead of 10. In exchange, a working set is only sure to
- * fit if it is below half of the size limit.
+ * Compared with lru-cache 11 on Node 26, with 290-byte values, a hit among 30,000 keys takes 53 ns instead of 108, and
+ * a miss 175 ns instead of 425. A full cache has 2 MB of bookkeeping instead of 10. In exchange, a working set is only
+ * sure to fit if it is below half of the size limit.
  */
 
 /** The overhead of an entry: its Map slot and the Uint8Array object. */

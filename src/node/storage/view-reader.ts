@@ -50,7 +50,10 @@ const COPY_PAGES = 4096;
 /** A snapshot must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
-/** A compaction's hash is paced after this time, because it would otherwise take half of a shared core from the requests. */
+/**
+ * A compaction's hash runs at full speed for this long, and is then paced. Otherwise it would take half of a shared
+ * core away from the requests.
+ */
 const FULL_SPEED_MS = 500;
 
 const CLOSED = new EnvironmentError(
@@ -89,7 +92,7 @@ export class ViewReader {
     else void this.#execute(command.call, command).then(this.#send);
   }
 
-  /** Returns undefined if the view was cancelled. */
+  /** Starts the read transaction and lets the writer continue. Returns undefined if the view was cancelled. */
   #open(path: string): FileView | undefined {
     const barrier = this.#barrier;
     if (Atomics.load(barrier, BARRIER_STATE) !== BARRIER.ready) return undefined;
@@ -127,7 +130,10 @@ export class ViewReader {
     }
   }
 
-  /** A stalled receiver requests no chunks, but SQLite's log keeps growing and could fill the disk. */
+  /**
+   * Closes the view if it costs too much disk space. This runs on a timer, because a stalled receiver requests no
+   * chunks while SQLite's log keeps growing.
+   */
   #checkDisk(view: FileView): void {
     // A running copy still needs the view, and does not wait for a receiver.
     if (this.#running > 0) return;
@@ -147,7 +153,10 @@ export class ViewReader {
   }
 }
 
-/** Returns a function that blocks this thread for its next rest. Closing the view ends the rest. */
+/**
+ * Returns a function to call after each step, which blocks this thread for as long as the pacer says. Closing the view
+ * ends the pause.
+ */
 function startPacing(barrier: Int32Array): () => void {
   const pacer = new Pacer();
   let before = readClocks();
@@ -156,7 +165,7 @@ function startPacing(barrier: Int32Array): () => void {
     const { wallMs, cpuMs } = readClocks();
     const restMs = wallMs < pacedFromMs ? 0 : pacer.recordStep(wallMs - before.wallMs, cpuMs - before.cpuMs);
     if (restMs > 0) Atomics.wait(barrier, BARRIER_STATE, BARRIER.begun, restMs);
-    // The wait for a core after the rest belongs to the next step.
+    // Any time spent waiting for a core after the pause counts towards the next step.
     before = { wallMs: wallMs + restMs, cpuMs };
   };
 }
@@ -204,7 +213,10 @@ class FileView {
     }
   }
 
-  /** @throws EnvironmentError disk_full, view_too_old: the view must not hold back the log any longer. */
+  /**
+   * Throws if the disk is nearly full, or if the view has let SQLite's log grow too much.
+   * @throws EnvironmentError disk_full, view_too_old
+   */
   checkDiskUse(): void {
     checkFreeSpace(dirname(this.path), 0);
     const growth = this.#measureLog() - this.#logBytesAtStart;
@@ -225,20 +237,23 @@ class FileView {
     return this.#bytes;
   }
 
-  /** The log is missing once a defragmentation has replaced the file. */
+  /** Returns the size of SQLite's log. The log is missing once a defragmentation has replaced the file. */
   #measureLog(): number {
     return statSync(`${this.path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
 }
 
-/** Returns the file size. The file is temporary, so it is not synced. */
+/** Writes a bbolt file and returns its size. The file is temporary, so it is not synced. */
 async function writeBbolt(contents: FileContents, path: string): Promise<number> {
   const { size, chunks } = bboltFileOf(contents);
   await writeTemporary(path, size, () => writeFile(path, chunks(), { flag: "wx", mode: 0o600 }));
   return size;
 }
 
-/** SQLite syncs a backup at its end. Syncing it in steps keeps that from stalling the Raft log on the same disk. */
+/**
+ * Copies the database with SQLite's backup API, and syncs the copy in steps. SQLite would only sync at the end, which
+ * could stall the Raft log on the same disk.
+ */
 async function copyDatabase(db: Database.Database, path: string): Promise<void> {
   const descriptor = openSync(path, "wx", 0o600);
   const progress = (): number => {

@@ -1,9 +1,9 @@
 /**
- * Runs a backend's writer, at first on the main thread and then on its own. A thread costs 35 ms of CPU time and 8 MB,
- * which is far more than the few small commits of a start.
+ * Runs a backend's writer, at first on the main thread and later on a thread of its own. A thread costs 35 ms of CPU
+ * time and 8 MB, which is far more than the few small commits at start-up.
  *
- * A thread that cannot start, for example for lack of file descriptors, leaves its work to the main thread.
- * After an upgrade, no thread is started.
+ * If the thread cannot start, for example for lack of file descriptors, the main thread does its work. No thread is
+ * started once quorate's files have been upgraded.
  */
 import type { Worker } from "node:worker_threads";
 import { messageOf } from "#lib/errors.ts";
@@ -13,7 +13,7 @@ import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol
 
 /** The thread starts after this many transactions, which is long before SQLite's log needs a checkpoint. */
 const INLINE_TRANSACTIONS_MAX = 100;
-/** The thread also starts for a larger chunk. A smaller one is always a whole transaction. */
+/** The thread also starts for a chunk above this size. A chunk up to this size is always a whole transaction. */
 const INLINE_CHUNK_BYTES_MAX = 16 * 1024;
 
 export class WriterHost {
@@ -34,9 +34,9 @@ export class WriterHost {
     this.#inline = new BackendWriter(data, (message) => queueMicrotask(() => onMessage(message)));
   }
 
-  /** A chunk's buffer belongs to the writer afterwards. */
+  /** Passes a command to the writer, which takes ownership of a chunk's buffer. */
   send(command: WriterCommand): void {
-    // A failed writer keeps rejecting commands, because a new one would write after the lost transaction.
+    // Never replace a failed writer with a thread, which would carry on writing after the lost transaction.
     const mayStart =
       this.#worker === undefined && !this.#isInTransaction && this.#inline.failure === undefined;
     if (mayStart && !this.#staysInline(command) && !isUpgraded()) this.#startThread();
@@ -59,8 +59,8 @@ export class WriterHost {
   }
 
   /**
-   * Views and defragmentation could block the main thread for many seconds, so they fail without a thread. After an
-   * upgrade, a retry would not help, so defragmentation runs anyway.
+   * Runs a command on the main thread. Views and defragmentation could block it for many seconds, so they fail instead.
+   * After an upgrade, a retry would not get a thread either, so defragmentation runs anyway.
    */
   #handleInline(command: WriterCommand, reason: string): void {
     if (command.type === "view" || (command.type === "defragment" && !isUpgraded())) {

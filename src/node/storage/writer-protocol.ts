@@ -68,12 +68,15 @@ export const BARRIER = {
 /** Indexes into a barrier's three 32-bit words. */
 export const BARRIER_STATE = 0;
 export const BARRIER_GENERATION = 1;
-/** 1 if the file has all commits without its log. No checkpoint can then change the file while the view is open. */
+/**
+ * This word is 1 if all commits have been copied from SQLite's log into the file. No checkpoint can then change the
+ * file while the view is open.
+ */
 export const BARRIER_CHECKPOINTED = 2;
 
 export const createBarrier = (): SharedArrayBuffer => new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT);
 
-/** Tells the view which generation to open. @returns false if the view is already closed. */
+/** Tells the view which generation to open. Returns false if the view is already closed. */
 export function markReady(barrier: Int32Array, generation: number): boolean {
   barrier[BARRIER_GENERATION] = generation;
   return (

@@ -71,7 +71,7 @@ export class ByteQueue {
     return this.#chunks[this.#head] ?? NOTHING;
   }
 
-  /** @param count Must not reach past the current chunk. */
+  /** Advances the read position by `count` bytes, which must not reach past the current chunk. */
   #skip(count: number): void {
     this.#offset += count;
     this.#length -= count;

@@ -46,7 +46,7 @@ export class MessageFrameReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** @returns the next payload, or undefined while it is incomplete. @throws RefusedError malformed_stream */
+  /** Returns the next payload, or undefined while it is incomplete. @throws RefusedError malformed_stream */
   next(): Uint8Array | undefined {
     if (this.#length === undefined) {
       if (this.queue.length < LENGTH_BYTES) return undefined;

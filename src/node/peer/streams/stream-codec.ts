@@ -32,8 +32,8 @@ export function isLinkHeartbeat(m: Message): boolean {
 }
 
 /**
- * An append has at most 1 MiB of entries, and the smallest entry has 6 bytes. A byte limit alone is not enough, because
- * small entries and IDs grow many times when decoded.
+ * The most entries that one message may have. An append has at most 1 MiB of entries, and the smallest entry has 6
+ * bytes. A byte limit alone is not enough, because small entries and IDs take many times more memory once decoded.
  */
 export const ENTRIES_MAX = 262_144;
 /** Enough for about six thousand members. */
@@ -87,7 +87,7 @@ function checkSnapshot(snapshot: Reader): void {
 const eight = new Uint8Array(8);
 const eightView = new DataView(eight.buffer);
 
-/** Eight bytes, big-endian. */
+/** Writes a number as eight bytes, big-endian. */
 export function writeUint64(out: Writer, value: number): void {
   eightView.setUint32(0, Math.floor(value / 2 ** 32));
   eightView.setUint32(4, value % 2 ** 32);

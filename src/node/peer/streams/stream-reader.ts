@@ -94,7 +94,7 @@ export class StreamReader {
     }
   }
 
-  /** @throws the reason if the peer rejected the stream. */
+  /** Throws an error with the reason if the peer rejected the stream. */
   async #checkResponse(response: IncomingMessage): Promise<void> {
     const status = response.statusCode ?? 0;
     const version = response.headers["x-server-version"];
@@ -125,7 +125,8 @@ export class StreamReader {
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
         counters.receivedBytes += chunk.length;
-        // Unlike in etcd, one failed request cannot leave a connected peer inactive, which would block member changes.
+        // Any data marks the peer as active again. In etcd, one failed request can leave a connected peer marked as
+        // inactive, which blocks membership changes.
         this.#link.activate();
         decoder.push(plainBytes(chunk));
         try {

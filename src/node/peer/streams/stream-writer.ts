@@ -15,9 +15,9 @@ import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
 
-/** etcd's limit. Further messages are dropped. */
+/** The same limit as etcd's. Messages beyond it are dropped. */
 const QUEUE_MESSAGES_MAX = 4_096;
-/** Several times the amount that Raft's flow control allows. Further messages are dropped. */
+/** Several times the amount that Raft's flow control allows. Messages beyond it are dropped. */
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 /** Messages are queued while this many encoded bytes have not reached the kernel. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -42,7 +42,10 @@ interface Attached {
   pending: number;
   /** Written bytes that the kernel has not accepted yet. */
   inFlight: number;
-  /** The beats since a write last made progress. Unlike a clock, they do not count a pause of this process. */
+  /**
+   * The calls of `keepAlive` since a write last made progress. We count calls instead of reading a clock, so that a
+   * pause of this process does not look like a stalled peer.
+   */
   stalledBeats: number;
 }
 
@@ -66,7 +69,7 @@ export class StreamWriter {
 
   /** Replaces the current response. The new one's headers must have been sent. */
   attach(response: ServerResponse): void {
-    // A pipelined request has no socket yet. No member pipelines its requests for streams.
+    // A request that uses HTTP pipelining has no socket yet. Real members never request a stream that way.
     if (response.socket === null) {
       response.destroy();
       return;
@@ -90,7 +93,7 @@ export class StreamWriter {
     this.#link.activate();
   }
 
-  /** @returns false if the message was dropped. Messages are buffered until `flush`. */
+  /** Sends a message, or returns false if it had to be dropped. Messages are buffered until `flush`. */
   send(m: Message): boolean {
     const attached = this.#attached;
     if (attached === undefined) return false;
@@ -143,7 +146,7 @@ export class StreamWriter {
     attached.inFlight += length;
     // `response.write` would send each chunk in four pieces, and only in the next tick.
     response.socket?.write(bytes, (error) => {
-      // A failed write is followed by the end of the response.
+      // A failed write needs no handling here, because the response then closes.
       if (error !== null && error !== undefined) return;
       attached.inFlight -= length;
       attached.stalledBeats = 0;
@@ -176,7 +179,7 @@ export class StreamWriter {
     this.#log("warn", MSG.streamLost, this.#about);
   }
 
-  /** @returns true if unsent messages were lost. */
+  /** Closes the current response. Returns true if unsent messages were lost. */
   #detach(): boolean {
     const attached = this.#attached;
     if (attached === undefined) return false;

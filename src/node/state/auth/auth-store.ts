@@ -41,7 +41,7 @@ const ON = new Uint8Array([1]);
 const OFF = new Uint8Array([0]);
 
 export interface AuthStoreOptions {
-  /** Outlives this store when a snapshot replaces it. Undefined if simple tokens are not in use. */
+  /** The tokens outlive this store when a snapshot replaces it. Undefined if simple tokens are not in use. */
   readonly tokens: SimpleTokens | undefined;
   /** Hashes a plain password proposed by etcd 3.4. It blocks, and each member uses its own salt. */
   readonly hashPassword: (password: string) => string;
@@ -106,7 +106,7 @@ export class AuthStore {
 
   /**
    * Assigns a token to a user whose password has been verified. etcd 3.4 ends the token with this entry's index, and
-   * 3.5 with the previous index. Neither accepts the other's token, but we accept both.
+   * etcd 3.5 with the previous index. Neither accepts the other's form, so we register both.
    * @returns the token in 3.5's form, or "" if simple tokens are not in use.
    * @throws RpcError authNotEnabled, authFailed
    */
@@ -195,7 +195,8 @@ export class AuthStore {
     if (!isKeyRange(key, rangeEnd)) throw RPC_ERRORS.invalidAuthManagement;
     const role = this.#mustHaveRole(name);
     const kept = role.keyPermission;
-    // Like etcd, compare only the first permission with this key. A later one with the same range stays.
+    // Like etcd, only compare the first permission with this key. If a later one has the same range, it is left
+    // unchanged.
     const at = kept.findIndex((other) => latin1Of(other.key) >= key);
     const first = kept[at];
     const exists =
@@ -264,7 +265,11 @@ export class AuthStore {
     return this.#options.tokens?.userOf(token, now) !== undefined;
   }
 
-  /** Resolves a simple token. First apply the log past `indexOfToken`. @throws RpcError invalidAuthToken */
+  /**
+   * Returns the caller that a simple token belongs to. The log must have been applied past the index that
+   * `parseTokenIndex` returns.
+   * @throws RpcError invalidAuthToken
+   */
   callerOfToken(token: string, now: number): Caller {
     const username = this.#options.tokens?.userOf(token, now);
     if (username === undefined) throw RPC_ERRORS.invalidAuthToken;
@@ -294,17 +299,26 @@ export class AuthStore {
     return !this.#isEnabled || this.hasRole(username, ROOT);
   }
 
-  /** @param rangeEnd Empty for a single key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /**
+   * Requires read access to a range. `rangeEnd` is empty for a single key.
+   * @throws RpcError userEmpty, authOldRevision, permissionDenied
+   */
   checkRead(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
     if (this.#isEnabled) this.#check(caller, "read", latin1Of(key), latin1Of(rangeEnd));
   }
 
-  /** @param rangeEnd Empty for a single key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /**
+   * Requires write access to a range. `rangeEnd` is empty for a single key.
+   * @throws RpcError userEmpty, authOldRevision, permissionDenied
+   */
   checkWrite(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
     if (this.#isEnabled) this.#check(caller, "write", latin1Of(key), latin1Of(rangeEnd));
   }
 
-  /** @param key A latin1 string. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /**
+   * Requires access to one key, given as a latin1 string.
+   * @throws RpcError userEmpty, authOldRevision, permissionDenied
+   */
   checkKey(caller: Caller, kind: "read" | "write", key: string): void {
     if (this.#isEnabled) this.#check(caller, kind, key, "");
   }
@@ -330,7 +344,10 @@ export class AuthStore {
     return permitted;
   }
 
-  /** @throws RpcError noPasswordUser, which is etcd's error for invalid base64. */
+  /**
+   * Returns the hash to store: the one in the request, or a new one if the request has a plain password.
+   * @throws RpcError noPasswordUser, which is etcd's error for invalid base64.
+   */
   #hashOf(password: string, hashedPassword: string): Uint8Array {
     if (password !== "" && hashedPassword === "") return utf8Encode(this.#options.hashPassword(password));
     const hash = decodeBase64(hashedPassword);
@@ -371,7 +388,7 @@ export class AuthStore {
   }
 }
 
-/** Names are kept as UTF-8. */
+/** Names are stored as UTF-8. */
 const keyOf = (name: string): string => latin1Of(rawOfText(name));
 const nameOf = (key: string): string => textOfRaw(bytesOfLatin1(key));
 

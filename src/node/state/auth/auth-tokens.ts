@@ -11,7 +11,11 @@ export interface AuthTokens {
   readonly jwt: Pick<JwtTokens, "sign" | "callerOf"> | undefined;
 }
 
-/** @param warn Receives etcd's warnings about the flag. @throws UsageError, EnvironmentError key_file */
+/**
+ * Parses the flag and creates the provider that it selects.
+ * @param warn Receives etcd's warnings about the flag.
+ * @throws UsageError, EnvironmentError key_file
+ */
 export function openAuthTokens(
   flag: string,
   ttlSeconds: number,

@@ -8,7 +8,10 @@ import { EnvironmentError } from "#lib/errors.ts";
 
 type Bcrypt = typeof import("@node-rs/bcrypt");
 
-/** The addon loads at the start, because an upgrade may remove it later. A node without users runs without it. */
+/**
+ * The addon is loaded at start-up, because an upgrade may remove its file later. If it fails to load, the error is kept
+ * until it is needed, since a node without users can run without it.
+ */
 const addon = loadAddon();
 
 /** Go's `bcrypt.DefaultCost`. */
@@ -23,24 +26,25 @@ export function isCost(cost: number): boolean {
 }
 
 /**
- * Blocks, as etcd does. It is for applying an etcd 3.4 proposal, which must not interleave with other work.
- * @throws EnvironmentError no_bcrypt, which must stop the member: the others apply the proposal, so it cannot skip it.
+ * Hashes a password synchronously, as etcd does. This is for applying a proposal from etcd 3.4, which must not
+ * interleave with other work.
+ * @throws EnvironmentError no_bcrypt. The member must then stop: the others apply the proposal, so it cannot skip it.
  */
 export function hashPassword(password: string, cost: number): string {
   return withGoPrefix(bcrypt().hashSync(rawOfText(password), cost));
 }
 
-/** Runs in Node's thread pool. @throws EnvironmentError no_bcrypt */
+/** Hashes a password in Node's thread pool. @throws EnvironmentError no_bcrypt */
 export async function hashPasswordAsync(password: string, cost: number): Promise<string> {
   return withGoPrefix(await bcrypt().hash(rawOfText(password), cost));
 }
 
-/** Runs in Node's thread pool. No password matches an invalid hash. @throws EnvironmentError no_bcrypt */
+/** Checks a password in Node's thread pool. No password matches an invalid hash. @throws EnvironmentError no_bcrypt */
 export function isPassword(password: string, hash: string): Promise<boolean> {
   return bcrypt().verify(rawOfText(password), hash);
 }
 
-/** Go computes the same hash, and calls it version 2a. */
+/** Go computes the same hash, but labels it as version 2a instead of 2b. */
 function withGoPrefix(hash: string): string {
   return hash.replace(/^\$2b/, () => "$2a");
 }

@@ -24,7 +24,7 @@ export function goSortedWith<T>(sorted: readonly T[], added: T, isLess: IsLess<T
   return list;
 }
 
-/** @param end Exclusive. */
+/** Sorts from `start` up to, but not including, `end`. */
 function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>): void {
   let from = start;
   let to = end;
@@ -58,7 +58,10 @@ function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>):
   insertionSort(list, from, to, isLess);
 }
 
-/** @returns the start of the second partition, and whether no element had to move. */
+/**
+ * Moves the elements for which `goesFirst` is true to the front. Returns where the others start, and whether the
+ * elements were already in place.
+ */
 function partition<T>(
   list: T[],
   from: number,

@@ -59,7 +59,10 @@ export class JwtTokens {
     return token;
   }
 
-  /** Leaves the check of the revision to the auth store. @throws RpcError invalidAuthToken */
+  /**
+   * Verifies a token and returns its caller. The auth store checks the revision later.
+   * @throws RpcError invalidAuthToken
+   */
   callerOf(token: string): Caller | Promise<Caller> {
     const known = this.#verified.get(token);
     return known !== undefined && known.expiry > wallClock.read().earliest

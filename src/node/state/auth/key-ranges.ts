@@ -28,7 +28,7 @@ interface Node extends Range {
 /** Sorts after every key. */
 const NO_END = "";
 
-/** Whether the range can contain a key, which a permission's range must. */
+/** Whether the range can contain any key at all. A permission's range has to. */
 export function isKeyRange(key: string, rangeEnd: string): boolean {
   return key !== "" && (rangeEnd === "" || rangeEnd === "\0" || rangeEnd > key);
 }
@@ -113,7 +113,7 @@ function rotate(parent: Node, side: Side, child: Node): Node {
 
 const opposite = (side: Side): Side => (side === 0 ? 1 : 0);
 
-/** @param near The child on `side`. @param far The other child. */
+/** Creates a node. `near` is the child on `side`, and `far` is the other child. */
 function nodeOf({ begin, end }: Range, isRed: boolean, side: Side, near: Child, far: Child): Node {
   let maxEnd = end;
   for (const child of [near, far])

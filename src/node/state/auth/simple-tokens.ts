@@ -1,6 +1,7 @@
 /**
- * Random tokens that are assigned through the log and that every member keeps in memory. A token ends when it is idle
- * for too long, when its user changes, or at a restart. Pure: monotonic time is an argument.
+ * Random tokens that are assigned through the log and that every member keeps in memory. A token becomes invalid when
+ * it is idle for too long, when its user is deleted or gets a new password, or at a restart. Pure: monotonic time is an
+ * argument.
  * Source: etcd `server/auth/simple_token.go`.
  */
 
@@ -34,7 +35,7 @@ export class SimpleTokens {
     this.#use(username, token, now);
   }
 
-  /** Also renews the token. Returns undefined for an unknown or expired token. */
+  /** Returns the token's user and renews the token. Returns undefined for an unknown or expired token. */
   userOf(token: string, now: number): string | undefined {
     const found = this.#tokens.get(token);
     if (found === undefined || found.expiry <= now) return undefined;

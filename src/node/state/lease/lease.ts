@@ -10,7 +10,9 @@ export class Lease implements HeapItem {
   readonly ttl: number;
   /** The seconds left at the last checkpoint, or 0 if there was no checkpoint since the last renewal. */
   remainingTtl: number;
-  /** This leader's pending proposal: a checkpoint, or the checkpoint reset for a renewal. */
+  /**
+   * The proposal that this leader has pending for the lease: a checkpoint, or the reset of a checkpoint for a renewal.
+   */
   inFlight: "checkpoint" | "renewal" | undefined = undefined;
   /** Infinity unless this member is the primary. */
   expiry = Number.POSITIVE_INFINITY;

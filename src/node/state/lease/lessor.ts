@@ -19,7 +19,7 @@ import { bucketKey, Lease, type Milliseconds } from "./lease.ts";
 
 /** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */
 const TTL_MAX = 9_000_000_000;
-/** The limit for one `takeExpired`. Further leases wait for the next call. */
+/** The most leases that one `takeExpired` returns. The rest wait for the next call. */
 const EXPIRED_MAX = 500;
 /** The limit on checkpoints in one log entry, as in etcd. */
 const CHECKPOINTS_MAX = 1000;
@@ -48,7 +48,7 @@ export type Renewal =
   | { readonly type: "notPrimary" }
   /** Revocation is pending. A retry gives `notFound` afterwards, or `notPrimary` if leadership is lost. */
   | { readonly type: "expired" }
-  /** A checkpoint of 0 must go through the log first, or a new leader would shorten the lease. */
+  /** The checkpoint must first be reset to 0 through the log, or a new leader would shorten the lease. */
   | { readonly type: "checkpointed" };
 
 export class Lessor {
@@ -91,7 +91,10 @@ export class Lessor {
     return this.#counts;
   }
 
-  /** @returns the granted TTL in seconds. @throws RpcError leaseNotFound (id 0), leaseTtlTooLarge, leaseExists */
+  /**
+   * Creates a lease and returns the granted TTL in seconds.
+   * @throws RpcError leaseNotFound (id 0), leaseTtlTooLarge, leaseExists
+   */
   grant(id: bigint, ttl: number, now: Milliseconds): number {
     if (id === 0n) throw RPC_ERRORS.leaseNotFound;
     if (ttl > TTL_MAX) throw RPC_ERRORS.leaseTtlTooLarge;
@@ -109,7 +112,7 @@ export class Lessor {
     return lease.ttl;
   }
 
-  /** Returns the keys in any order, or undefined for an unknown lease. */
+  /** Returns a lease's keys in no particular order, or undefined for an unknown lease. */
   keysOf(id: bigint): string[] | undefined {
     const lease = this.#leases.get(id);
     return lease && [...(lease.keys ?? [])];
@@ -144,7 +147,10 @@ export class Lessor {
     this.#leaseOfKey.delete(key);
   }
 
-  /** Applies a leader's checkpoint, unless the lease no longer exists. @param mustKeep Stores it despite the options. */
+  /**
+   * Applies a leader's checkpoint, unless the lease no longer exists.
+   * @param mustKeep Stores the checkpoint even if `isCheckpointKept` is off.
+   */
   checkpoint(id: bigint, remainingTtl: number, now: Milliseconds, mustKeep = false): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
@@ -159,19 +165,23 @@ export class Lessor {
     const lease = this.#leases.get(id);
     if (lease === undefined) return { type: "notFound" };
     if (lease.expiry <= now) return { type: "expired" };
-    // A pending checkpoint also needs a reset. etcd ignores it, so its next leader may expire the lease early.
+    // A checkpoint that is still in flight needs a reset too. etcd overlooks this case, so its next leader may expire
+    // the lease early.
     if (lease.remainingTtl > 0 || lease.inFlight !== undefined) {
       lease.inFlight = "renewal";
       return { type: "checkpointed" };
     }
     lease.expiry = now + lease.ttl * SECOND;
-    // An early due time is harmless, because `takeExpired` requeues the lease. A late one is not.
+    // `dueAt` may stay earlier than the expiry, because `takeExpired` requeues the lease, but it must never be later.
     if (lease.dueAt > lease.expiry) this.#schedule(lease, lease.expiry);
     this.#counts.renewed += 1;
     return { type: "renewed", ttl: lease.ttl };
   }
 
-  /** Returns whole seconds, or undefined for an unknown lease. `ttl` is meaningful only on the primary. */
+  /**
+   * Returns the remaining and the granted TTL in whole seconds, or undefined for an unknown lease. `ttl` is only
+   * meaningful on the primary.
+   */
   timeToLive(
     id: bigint,
     now: Milliseconds,
@@ -249,7 +259,10 @@ export class Lessor {
     return due;
   }
 
-  /** Leases have few distinct TTLs, so grouping a million of them is much faster than sorting them. */
+  /**
+   * Returns the leases ordered by their remaining TTL. There are few distinct TTLs, so grouping a million leases is
+   * much faster than sorting them.
+   */
   #bySecondsLeft(): Lease[] {
     const classes = Map.groupBy(this.#leases.values(), (lease) => lease.secondsLeft);
     return [...classes.keys()].toSorted((a, b) => a - b).flatMap((seconds) => classes.get(seconds) ?? []);
@@ -278,7 +291,10 @@ function byExpiry(a: Lease, b: Lease): number {
   return a.id < b.id ? -1 : 1;
 }
 
-/** @param ordered Sorted by expiry. The order is preserved. */
+/**
+ * Delays leases so that at most `EXPIRIES_PER_SECOND` expire in any second.
+ * @param ordered Sorted by expiry. The order is preserved.
+ */
 function spread(ordered: readonly Lease[]): void {
   for (const [at, lease] of ordered.entries()) {
     const before = ordered[at - EXPIRIES_PER_SECOND];

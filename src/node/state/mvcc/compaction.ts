@@ -62,8 +62,8 @@ export class Compaction {
   }
 
   /**
+   * Does one slice of the work, and returns whether there is more to do.
    * @param isPinned Whether a reader still needs a revision older than the given one.
-   * @returns whether there is more to do.
    */
   slice(isPinned: (revision: number) => boolean, deletesMax: number): boolean {
     if (this.#next === undefined) {

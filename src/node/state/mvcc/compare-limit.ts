@@ -1,6 +1,7 @@
 /**
- * Limits the keys that the conditions of a transaction cover. If it writes, every member evaluates them without
- * yielding. All must reach the same result, so the limit applies before the transaction is proposed.
+ * Limits how many keys the conditions of a transaction may cover. If the transaction writes, every member evaluates
+ * them without yielding. All members must reach the same result, so the limit is checked before the transaction is
+ * proposed.
  */
 
 import { newRangeRequest, type PutRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
@@ -13,11 +14,11 @@ import { RESPONSE_BYTES_MAX } from "./range-size.ts";
 /** The conditions may cover the whole keyspace this many times, plus `EXTRA_KEYS_MAX` keys. */
 const PASSES_MAX = 2;
 const EXTRA_KEYS_MAX = 100_000;
-/** Comparing a value or a lease may read the disk, which takes a hundred times as long. */
+/** A lower limit for comparisons of values and leases. They may read the disk, which takes a hundred times as long. */
 const VALUES_MAX = 10_000;
 /** A range counts as at least this many keys, because entries that are not applied yet may fill it. */
 const RANGE_KEYS_MIN = 100;
-/** Rough costs of applying, which only need to tell long transactions from short ones. */
+/** Rough costs in milliseconds. They only need to be good enough to tell long transactions from short ones. */
 const KEY_MS = 0.0001;
 const VALUE_MS = 0.01;
 const VALUE_BYTE_MS = 0.000_000_5;
@@ -29,12 +30,17 @@ export const COMPARES_TOO_MANY_KEYS = new RpcError(
   "etcdserver: the conditions of the txn cover too many keys; compare fewer or smaller ranges",
 );
 
-/** Estimates the time for a put that is short, but makes every member read and store a value again. */
+/**
+ * Estimates the time to apply a put with `ignoreValue`. The request is small, but every member has to read the old
+ * value and store it again.
+ */
 export function putMs(kv: KeySpace, requestPut: PutRequest): number {
   return requestPut.ignoreValue ? kv.responseSize().addOp({ requestPut }).bytes * COPIED_BYTE_MS : 0;
 }
 
-/** Estimates the time for a transaction's conditions, reads and copies. @returns Infinity if it compares too many keys. */
+/**
+ * Estimates the time for a transaction's conditions, reads and copies. Returns Infinity if it compares too many keys.
+ */
 export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
   const read = kv.responseSize();
   let keysMax: number | undefined;

@@ -13,7 +13,7 @@ import type { KeyHistory, View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { fieldsAt } from "./range.ts";
 
-/** Every key in the range must meet the condition. An empty range is treated like a missing key. */
+/** Whether every key in the range meets the condition. An empty range is treated like a missing key. */
 export function* compareHolds(
   store: KeyStore,
   compare: Compare,
@@ -36,7 +36,7 @@ export function* compareHolds(
   return holds ?? (compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE));
 }
 
-/** Whether the index lacks the target field. */
+/** Whether the condition has to read the backend, because the index does not hold its target field. */
 export const readsValues = ({ target }: Compare): boolean =>
   target === CompareTarget.value || target === CompareTarget.lease;
 
@@ -56,7 +56,10 @@ function holdsFor(compare: Compare, kv: KeyValue): boolean {
   }
 }
 
-/** A missing operand is 0 or empty. An unknown target compares as equal. */
+/**
+ * Compares a key's target field with the operand. A missing operand counts as 0 or empty, and an unknown target
+ * compares as equal.
+ */
 function orderOf(compare: Compare, kv: KeyValue): number {
   switch (compare.target) {
     case CompareTarget.version:

@@ -1,11 +1,9 @@
 /**
- * The revisions that have left the index but are still in the backend. They leave the queue oldest first, for two reasons:
+ * The revisions that have left the index but are still in the backend. Pure.
  *
- * - A restart, a snapshot and a hash all take a key's newest stored revision for its state, so a tombstone must outlive
- *   the values that it hides.
- * - The backend stores revisions in this order, so it rewrites each page once, and not once for each key on it.
- *
- * Pure.
+ * They leave the queue oldest first, for two reasons. First, a restart, a snapshot and a hash all treat a key's newest
+ * stored revision as its state, so a tombstone must outlive the values that it hides. Second, the backend stores
+ * revisions in this order, so it rewrites each page once instead of once for each key on the page.
  */
 import { Heap, type HeapItem } from "#lib/heap.ts";
 import type { RevisionId } from "#node/storage/backend.ts";

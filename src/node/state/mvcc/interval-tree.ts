@@ -156,7 +156,7 @@ function merge<T>(first: Node<T> | undefined, second: Node<T> | undefined): Node
   return updateMaxEnd(second);
 }
 
-/** @returns whether to continue. */
+/** Visits the ranges in a subtree that contain `key`. Returns false once `visit` has returned false. */
 function visitContaining<T>(node: Node<T> | undefined, key: string, visit: (value: T) => boolean): boolean {
   if (node === undefined || !isAfter(node.maxEnd, key)) return true;
   if (!visitContaining(node.left, key, visit)) return false;

@@ -13,9 +13,12 @@ export interface Chunk {
   live: number;
   /** Whether a compaction could remove anything from this chunk. */
   isCompactable: boolean;
-  /** No key was created or deleted after this revision, so `live` is also the count from there on. */
+  /** No key in the chunk was created or deleted after this revision, so `live` is valid for every revision since. */
   changedAt: number;
-  /** The count at one earlier revision. All pages of a list ask for the same revision. */
+  /**
+   * `counted` caches the number of live keys at the earlier revision `countedAt`. One entry is enough, because all
+   * pages of a list request use the same revision.
+   */
   countedAt: number;
   counted: number;
 }
@@ -40,7 +43,7 @@ const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false, changedAt: 0
 const COPIED_MAX = 12;
 
 /**
- * There may be millions of instances, so the newest revision is stored inline.
+ * The history of one key. There may be millions of instances, so the newest revision is stored inline.
  *
  * Invariant: revisions increase, and each tombstone follows a put. The exception is a leading tombstone, which a
  * compaction at exactly its revision leaves behind.

@@ -48,7 +48,7 @@ export class KeyIndex {
     history.chunk.isCompactable = true;
   }
 
-  /** The key must be live. */
+  /** Records the deletion of a key, which must be live. */
   tombstone(history: KeyHistory, main: number, sub: number): void {
     history.tombstone(main, sub);
     this.#countLive(history, -1, main);
@@ -77,9 +77,9 @@ export class KeyIndex {
   }
 
   /**
-   * Calls `visit` for each history in the range, in order, until it returns false. It must not change the index.
+   * Calls `visit` for each history in the range, in order, until it returns false. `visit` must not change the index.
    * @param end Exclusive, or undefined for an unbounded range.
-   * @param wantsLive Whether it may leave out deleted keys.
+   * @param wantsLive If true, deleted keys may be skipped.
    */
   visit(
     start: string,
@@ -103,7 +103,10 @@ export class KeyIndex {
     }
   }
 
-  /** @param end Exclusive and greater than `start`, or undefined for an unbounded range. */
+  /**
+   * Counts the keys in a range that currently exist.
+   * @param end Exclusive and greater than `start`, or undefined for an unbounded range.
+   */
   countLive(start: string, end: string | undefined): number {
     return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
   }
@@ -118,7 +121,10 @@ export class KeyIndex {
     return count;
   }
 
-  /** Like `countLive` for a past view. It visits only the chunks that have gained or lost a key since, each once. */
+  /**
+   * Like `countLive`, but for a past view. It only looks inside the chunks that have gained or lost a key since then,
+   * and inside each of them only once.
+   */
   *countAt(start: string, end: string | undefined, view: View, meter: StepMeter): Steps<number> {
     let count = 0;
     for (let from: string | undefined = start; from !== undefined; ) {
@@ -170,7 +176,7 @@ export class KeyIndex {
     return count;
   }
 
-  /** Sets `#chunk` and `#at`. */
+  /** Finds the first key at or after `key`, and stores its position in `#chunk` and `#at`. */
   #seek(key: string): void {
     const firsts = this.#firsts;
     // Keys often arrive in order.
@@ -218,7 +224,10 @@ export class KeyIndex {
     if (chunk.items.length > CHUNK_MAX) this.#split(chunk);
   }
 
-  /** An append splits at the end, so that sequential keys leave full chunks. */
+  /**
+   * Splits a full chunk. After an append to the index, it splits at the end instead of the middle, so that sequential
+   * keys leave full chunks.
+   */
   #split({ items }: Chunk): void {
     const isAtEnd = this.#chunk === this.#chunks.length - 1 && this.#at === items.length - 1;
     const cut = isAtEnd ? items.length - 1 : items.length >>> 1;
@@ -226,7 +235,7 @@ export class KeyIndex {
     this.#firsts.splice(this.#chunk + 1, 0, itemAt(items, cut).key);
   }
 
-  /** Removes or merges the chunk at `at` after it has lost keys. @returns the next chunk to visit. */
+  /** Removes or merges the chunk at `at` after it has lost keys. Returns the next chunk to visit. */
   #rebalance(at: number): number {
     const { items } = this.#chunkAt(at);
     const [first] = items;

@@ -34,11 +34,11 @@ import { checkIgnored, checkLease, deleteRange, entryMeter, type OpenWrite, put 
 /** A slice of this many revisions takes a few milliseconds. */
 const SLICE_REVISIONS = 2000;
 
-/** Response headers have only the revision. The headers of nested transactions are empty. */
+/** The responses of this class have only the revision in their header. The headers of nested transactions are empty. */
 export class KeySpace {
   readonly #store: KeyStore;
   readonly #compaction: Compaction;
-  /** The number of holders by the compact revision at which they began. */
+  /** The number of active calls of `hold`, by the compact revision at which they began. */
   readonly #holders = new Map<number, number>();
 
   constructor(store: KeyStore) {
@@ -89,7 +89,7 @@ export class KeySpace {
     return this.#store.countLive(range);
   }
 
-  /** Counts the keys that a walk through the range visits, which includes deleted ones until their compaction. */
+  /** Counts the keys that a walk through the range visits. Deleted keys count until they are compacted. */
   countKnown({ start, end }: Pick<KeyRange, "start" | "end">): number {
     return end !== undefined && end <= start ? 0 : this.#store.index.countKnown(start, end);
   }
@@ -113,7 +113,10 @@ export class KeySpace {
     return new ResponseSize(this.#store);
   }
 
-  /** Keeps later compactions from removing anything, for the rest of open ranges. @returns a function that ends this. */
+  /**
+   * Keeps later compactions from removing anything, so that open ranges can be read to their end. Returns a function
+   * that releases the hold.
+   */
   hold(): () => void {
     const { compactRevision } = this;
     const holders = this.#holders;
@@ -126,7 +129,7 @@ export class KeySpace {
     return cursor.next(this.#store);
   }
 
-  /** @throws RpcError leaseNotFound, keyNotFound: nothing has changed. */
+  /** Applies a put. @throws RpcError leaseNotFound, keyNotFound, in which case nothing has changed. */
   put(request: PutRequest, isServing = true): OpenWrite<PutResponse> {
     checkLease(this.#store, request);
     checkIgnored(this.#store, request);
@@ -151,10 +154,12 @@ export class KeySpace {
   }
 
   /**
-   * The response holds `OpenRange`s and `OpenWrite`s, so that an entry reads very little.
+   * Applies a transaction. The response holds `OpenRange`s and `OpenWrite`s, so that applying the entry reads very
+   * little.
    * @param isServing Whether a client of this member is waiting. On other members etcd skips the top-level ranges, so
-   *   they cannot fail there. If one fails here, the writes still happen and the outcome is an error.
-   * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
+   * they cannot fail there. If a range fails here, the writes still happen and the outcome is an error.
+   * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted, in which case nothing
+   * has changed.
    */
   txn(request: TxnRequest, isServing: boolean): TxnOutcome {
     const outcome = applyTxn(this.#store, request, isServing);
@@ -162,7 +167,7 @@ export class KeySpace {
     return outcome;
   }
 
-  /** A dry run. @throws RpcError if `txn` would now throw or return one. */
+  /** A dry run of `txn`. @throws RpcError if `txn` would throw or return an error in the current state. */
   checkTxnNow(request: TxnRequest): void {
     checkTxnNow(this.#store, request);
   }
@@ -175,7 +180,10 @@ export class KeySpace {
     return readTxn(this.#store, request);
   }
 
-  /** Older revisions cannot be read from now on; `compactSlice` removes them. @throws RpcError compacted, futureRevision */
+  /**
+   * Schedules a compaction. Older revisions are unreadable from now on, and `compactSlice` removes them later.
+   * @throws RpcError compacted, futureRevision
+   */
   compact(revision: number): CompactionResponse {
     if (revision <= this.compactRevision) throw RPC_ERRORS.compacted;
     if (revision > this.revision) throw RPC_ERRORS.futureRevision;
@@ -213,7 +221,7 @@ export class KeySpace {
       : store.stored(history.mainAt(at), history.subAt(at));
   }
 
-  /** Removes up to `deletesMax` compacted revisions. @returns whether there is more to do. */
+  /** Removes up to `deletesMax` compacted revisions, and returns whether there is more to do. */
   compactSlice(deletesMax = SLICE_DELETES): boolean {
     for (const [since, count] of this.#holders) if (count === 0) this.#holders.delete(since);
     const isHeld = (revision: number): boolean => [...this.#holders.keys()].some((since) => since < revision);

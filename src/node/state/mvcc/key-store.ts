@@ -16,7 +16,10 @@ import { KeyIndex } from "./key-index.ts";
 export const NEVER_COMPACTED = -1;
 /** The revision of a new keyspace. */
 const FIRST_REVISION = 1;
-/** A count adds up the chunks of the index, so its cost for a `StepMeter` grows slowly with the number of keys. */
+/**
+ * Counting adds up the index's chunks, so it gets a little slower with more keys. A `StepMeter` is charged one byte for
+ * this many keys.
+ */
 const KEYS_PER_COUNTED_BYTE = 32;
 
 /** One change of one key, as input for watches. */
@@ -150,12 +153,16 @@ export class KeyStore {
     );
   }
 
-  /** The key must exist. */
+  /** Reads the current KeyValue of a key, which must exist. */
   current(history: KeyHistory): KeyValue {
     return decodeKeyValue(this.stored(history.main, history.sub));
   }
 
-  /** @param keyBytes `key` as bytes. @param lease An existing lease, or 0n. */
+  /**
+   * Stores a new revision of a key.
+   * @param keyBytes `key` as bytes.
+   * @param lease An existing lease, or 0n.
+   */
   put(key: string, keyBytes: Uint8Array, value: Uint8Array, lease: bigint): void {
     const main = this.revision + 1;
     const sub = this.#changes;

@@ -48,7 +48,8 @@ export interface IndexedFields {
 }
 
 /**
- * Three times as fast as decodeKeyValue, which matters because start-up reads every revision.
+ * Decodes only the fields that the index needs. This is three times as fast as decodeKeyValue, which matters because
+ * start-up reads every revision.
  * @throws RefusedError malformed_message
  */
 export function indexedFields(stored: Uint8Array): IndexedFields {

@@ -8,11 +8,11 @@ import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
 import { responseKv } from "./range.ts";
 
-/** The first part is short and each later one may be twice as long, as in etcd. */
+/** The number of values in the first part. Each later part may be twice as long as the one before, as in etcd. */
 const FIRST_VALUES = 10;
 /** A part ends at any of these limits: keys visited, bytes read and values read. */
 const PART_KEYS = 10_000;
-/** A soft limit: a part takes no further key once its stored values have reached this size. */
+/** A soft limit: a part ends once its stored values have reached this size. */
 export const PART_BYTES: number = 1024 * 1024;
 const PART_VALUES = 1000;
 

@@ -11,9 +11,9 @@ import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 
-/** No larger response is built in memory. */
+/** The largest response that is built in memory. */
 export const RESPONSE_BYTES_MAX: number = 64 * 2 ** 20;
-/** A larger response to a range is sent in parts, as its values are read. */
+/** A range response above this size is sent in parts, as its values are read. */
 export const WHOLE_RANGE_BYTES: number = 8 * 2 ** 20;
 export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
   Code.resourceExhausted,
@@ -22,7 +22,10 @@ export const RESPONSE_TOO_LARGE: RpcError = new RpcError(
 
 /** An estimate visits this many keys at most, which takes less than a millisecond. */
 const VISITS_MAX = 20_000;
-/** The memory for a key apart from its stored bytes, and for the objects of a transaction's condition or operation. */
+/**
+ * The memory that a key needs on top of its stored bytes, and the memory for one condition or operation of a
+ * transaction.
+ */
 export const KEY_BYTES = 32;
 const OP_BYTES = 2048;
 
@@ -36,12 +39,15 @@ export class ResponseSize {
     this.#store = store;
   }
 
-  /** Exceeds `RESPONSE_BYTES_MAX` only if the keys seen do. It equals that limit if there are too many keys to tell. */
+  /**
+   * The estimate so far. If there were too many keys to visit them all, it is at least `RESPONSE_BYTES_MAX`, and only
+   * exceeds that limit if the visited keys do.
+   */
   get bytes(): number {
     return this.#visitsLeft > 0 ? this.#bytes : Math.max(this.#bytes, RESPONSE_BYTES_MAX);
   }
 
-  /** A put that keeps its value counts like a read, because the member copies that value. */
+  /** Adds one operation. A put with `ignoreValue` counts like a read, because the member copies the old value. */
   addOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Partial<RequestOp>): this {
     if (requestRange !== undefined) this.addRange(requestRange);
     else if (requestDeleteRange?.prevKv === true) {
@@ -50,7 +56,7 @@ export class ResponseSize {
     } else if (requestPut !== undefined && (requestPut.prevKv || requestPut.ignoreValue))
       this.addRange(newRangeRequest({ key: requestPut.key }));
     else if (requestTxn !== undefined) {
-      // The conditions may change before the transaction is applied, so the larger branch counts.
+      // The conditions may have another result by the time the transaction is applied, so count the larger branch.
       const before =
         this.#bytes +
         (requestTxn.compare.length + requestTxn.success.length + requestTxn.failure.length) * OP_BYTES;

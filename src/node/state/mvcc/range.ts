@@ -21,7 +21,7 @@ import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
 
-/** The cost of reading a value from the backend, apart from its bytes, for a `StepMeter`. */
+/** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
 const READ_BYTES = 2048;
 
 /** The response to a range, which may be incomplete. */
@@ -30,13 +30,17 @@ export interface OpenRange extends RangeResponse {
   more: boolean;
   count: number;
   /**
-   * Each step appends to `kvs`, which the caller may empty meanwhile, and the last one sets `more` and `count`. Later
-   * writes do not change the result, but the caller must hold off compaction (`KeySpace.hold`).
+   * The steps that complete the response. Each step appends to `kvs`, which the caller may empty between steps, and the
+   * last step sets `more` and `count`. Later writes do not change the result, but the caller must hold off compaction
+   * (`KeySpace.hold`).
    */
   rest?: Steps<void>;
-  /** Set with `rest`, for estimating the memory that it needs. */
+  /** The request and its view. Set together with `rest`, so that the caller can estimate the memory that it needs. */
   source?: readonly [RangeRequest, View];
-  /** Set before the first value is read, if the values are too large to be held at once. Returns their encoded length. */
+  /**
+   * Computes the encoded length of the values. If they are too large to be held at once, this is set before the first
+   * value is read.
+   */
   measure?: Steps<number>;
 }
 
@@ -76,7 +80,7 @@ export function openRange(
   }
   const rest = readRange(store, request, range, view, meter, found);
   if (!meter.isFull && rest.next().done === true) return found;
-  // The step is over, also for the further ranges of a transaction.
+  // Use up the step, so that the later ranges of a transaction are deferred too.
   meter.add(STEP_BYTES);
   found.rest = rest;
   found.source = [request, view];
@@ -97,7 +101,7 @@ function* readRange(
   // A sort target other than the key implies ascending order.
   const isSorted =
     isDescending || (sortTarget !== SortTarget.key && sortOrder <= SortOrder.ascend && sortOrder >= 0);
-  // One key beyond the limit determines `more`. Without an explicit order, etcd sorts only these keys.
+  // Read one key beyond the limit to determine `more`. Without an explicit order, etcd sorts only these keys.
   const isLimited = sortOrder === SortOrder.none || (sortOrder === SortOrder.ascend && !isSorted);
   const wanted = limit > 0 && isLimited && !hasFilters ? limit + 1 : Number.POSITIVE_INFINITY;
   /** Parallel lists: the revision and size of each key, and the value to sort it by. */
@@ -133,7 +137,7 @@ function* readRange(
   if (bytes > WHOLE_RANGE_BYTES) found.measure = measure();
   for (let place = 0; place < length; place += 1) {
     const at = positionOf(place);
-    // A value is read in the step after the one that it fills, so an unfinished range holds no long value.
+    // If a value would fill the step, yield before reading it, so that an unfinished range never holds a large value.
     if (meter.ends(READ_BYTES + (sizes[at] ?? 0))) yield;
     found.kvs.push(responseKv(store.stored(mains[at] ?? 0, subs[at] ?? 0), request));
   }

@@ -80,7 +80,10 @@ function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
   else checkOps(op.requestTxn, maxOps, isStrict);
 }
 
-/** Returns false if the operations are only ranges and puts of different keys. Hashes are cheaper than a Set of strings. */
+/**
+ * A quick test that returns false if the operations are only ranges and puts of different keys. It compares hashes,
+ * which is cheaper than a Set of strings.
+ */
 function mayConflict(ops: readonly RequestOp[]): boolean {
   const hashes = new Set<number>();
   for (const { requestPut, requestRange } of ops) {
@@ -102,9 +105,10 @@ interface Writes {
 }
 
 /**
- * Checks in etcd's order: this level's deletes, each nested transaction, then this level's puts. A nested put therefore
- * conflicts with deletes in earlier transactions but not in later ones, and unbounded deletes never conflict. Clients
- * rely on these gaps, so only `checkIgnoreFlags` is stricter.
+ * Collects the writes of `ops` and checks them for conflicts, in etcd's order: this level's deletes, each nested
+ * transaction, then this level's puts. A nested put therefore conflicts with deletes in earlier transactions but not in
+ * later ones, and unbounded deletes never conflict. Clients rely on these gaps, so we only close the one in
+ * `checkIgnoreFlags`.
  *
  * Merging the smaller set into the larger keeps deep nesting as cheap as a flat transaction.
  * @throws RpcError duplicateKey

@@ -63,7 +63,7 @@ export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnRespons
   return { header: newResponseHeader({ revision: now.revision }), succeeded: path.succeeded, responses };
 }
 
-/** @param view The state that a read-only transaction reads. */
+/** Runs the operations on the chosen path. @param view The state that a read-only transaction reads. */
 function applyPath(store: KeyStore, path: Path, isAnswered: boolean, view?: View): readonly ResponseOp[] {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
@@ -98,7 +98,10 @@ function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
   checkLease(store, requestPut);
 }
 
-/** Inside a transaction, etcd compares a negative revision with the compact revision. A plain range does not. */
+/**
+ * Checks that a range can be read. Inside a transaction, etcd compares even a negative revision with the compact
+ * revision, which it does not do for a plain range.
+ */
 function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: View): void {
   if (requestRange === undefined) return;
   if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
@@ -114,7 +117,10 @@ function firstRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError |
   });
 }
 
-/** @param meter Undefined skips all reads, because no client sees the response. */
+/**
+ * Runs the operations and returns their responses.
+ * @param meter Undefined if no client will see the responses. All reads are then skipped.
+ */
 function applyOps(
   store: KeyStore,
   { ops, nested }: Path,

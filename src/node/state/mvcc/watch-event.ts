@@ -8,7 +8,7 @@ import { keyOf } from "./key-value.ts";
 
 /** The field number of WatchResponse.events. */
 const EVENTS_FIELD = 11;
-/** A batch of this size takes no further revision. */
+/** Once a batch has reached this size, the next revision starts a new batch. */
 export const BATCH_BYTES = 1024 * 1024;
 /** The limit on revisions in a batch (etcd's watchBatchMaxRevs). */
 export const BATCH_REVISIONS = 1000;
@@ -19,7 +19,10 @@ export interface WatchEvent {
   readonly field: Uint8Array;
 }
 
-/** @param previous The encoded previous KeyValue, if it exists and the watch wants it. */
+/**
+ * Encodes a change as a watch event.
+ * @param previous The encoded previous KeyValue, if it exists and the watch wants it.
+ */
 export function watchEvent(
   { main, isTombstone, stored }: KeyChange,
   previous: Uint8Array | undefined,
@@ -37,7 +40,7 @@ export function watchEvent(
 
 /** The events of one WatchResponse, shared by all watches of a group. */
 export class WatchBatch {
-  /** The store's revision at sending, for the response header. */
+  /** The store's revision when the batch is sent, for the response header. */
   readonly revision: number;
   /** At least one event, in order. All events of a revision are in the same batch. */
   readonly events: readonly WatchEvent[];

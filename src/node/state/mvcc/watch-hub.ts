@@ -27,13 +27,17 @@ const SLICE_WATCHES = 512;
 /** After a flush has sent this much, the remaining watches get their events from the history, in steps. */
 export const FLUSH_BYTES = 4 * 1024 * 1024;
 /**
- * Overlapping ranges multiply the work for each change. Matches beyond the free ones are limited between two flushes,
- * and further groups get their events from the history.
+ * With overlapping ranges, one change can match many groups. The first `freePerChange` matches of a change are free,
+ * and the others count towards `max` until the next flush. Past that limit, matching groups get their events from the
+ * history instead.
  */
 const MATCHES = { freePerChange: 8, max: 131_072 };
-/** A slice of the history leaves groups for later if together they would hold more events. */
+/**
+ * The most events that the groups of one catch-up slice may hold together. Beyond it, some groups wait for a later
+ * slice.
+ */
 const SLICE_EVENTS = 1_000_000;
-/** The cost of reading and encoding a change, apart from its bytes, for a `StepMeter`. */
+/** What a `StepMeter` is charged for reading and encoding a change, on top of the change's size. */
 const CHANGE_BYTES = 1024;
 
 /** A client stream that receives events. Its callbacks may create or cancel watches. */
@@ -47,7 +51,7 @@ export interface WatchReceiver {
   compacted(watch: Watch, compactRevision: number): void;
 }
 
-/** Code outside the hub should read only `isSynced`. */
+/** One client watch. Code outside the hub should read only `isSynced`. */
 export class Watch {
   readonly kind: GroupKind;
   readonly receiver: WatchReceiver;
@@ -119,7 +123,7 @@ export class WatchHub {
     return this.#dirty.reduce((sum, { pending, watches }) => sum + pending.length * watches.size, 0);
   }
 
-  /** Never calls the receiver before it returns. */
+  /** Starts a watch. The receiver is never called before this method returns. */
   watch(options: WatchOptions, receiver: WatchReceiver): Watch {
     const { revision } = this.#keySpace;
     const isBehind = options.startRevision > 0 && options.startRevision <= revision;
@@ -154,8 +158,8 @@ export class WatchHub {
   }
 
   /**
-   * Sends one slice of history to unsynced watches. Anything but another `catchUp` may happen between its steps.
-   * @returns whether there is more to do without a `resume`.
+   * Sends one slice of history to unsynced watches, and returns whether there is more to do without a `resume`. Any
+   * other method may be called between its steps, but only one `catchUp` may run at a time.
    */
   *catchUp(): Steps<boolean> {
     const chosen = this.#choose();
@@ -234,7 +238,9 @@ export class WatchHub {
     if (this.#matchesLeft < 0) this.#leaveToHistory(change);
   }
 
-  /** Dissolves the groups that contain the key, so that the next change does not visit them. */
+  /**
+   * Marks all watches whose range contains the key as unsynced, so that the next change does not visit their groups.
+   */
   #leaveToHistory({ key, main }: KeyChange): void {
     const groups: Group[] = [];
     this.#groups.forEachContaining(key, (group) => groups.push(group));
@@ -289,8 +295,8 @@ export class WatchHub {
 
   /**
    * Reads a slice of the history into `groups`.
-   * @param all The same groups in order. The last ones may be removed.
-   * @returns the last revision read, or undefined if the history is gone.
+   * @param all The same groups in order. Groups are removed from the end if they hold too many events.
+   * @returns the last revision read, or undefined if a compaction or a snapshot has removed the history meanwhile.
    */
   *#read(
     groups: GroupIndex<CatchUpGroup>,
@@ -339,7 +345,7 @@ export class WatchHub {
     return keySpace.revision;
   }
 
-  /** @param read The revision up to which `events` is complete. */
+  /** Sends a slice of the history to a group's watches. @param read The revision up to which `events` is complete. */
   *#deliverHistory(
     watches: readonly Watch[],
     events: readonly WatchEvent[],

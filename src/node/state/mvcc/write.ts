@@ -32,13 +32,13 @@ export function checkIgnored(store: KeyStore, request: PutRequest): void {
 
 /** The response to a put or a deletion, which may be incomplete. */
 export type OpenWrite<Response> = Response & {
-  /** Replaces the previous values if they take more than the current step to read. */
+  /** Set instead of the previous values if they cannot all be read in the current step. */
   readonly previous?: OpenRange;
 };
 
 /**
- * Thousands of entries may be applied before their responses are charged, so each reads only this much. The rest is read
- * when the client has room for it.
+ * The most bytes that applying one entry reads for its response. Thousands of entries may be applied before their
+ * responses count against any memory limit, so the rest is read when the client has room for it.
  */
 const ENTRY_READ_BYTES = 16_384;
 
@@ -49,7 +49,10 @@ export function entryMeter(): StepMeter {
   return meter;
 }
 
-/** The request must have passed `checkLease` and `checkIgnored`. @param meter Undefined if no client waits. */
+/**
+ * Applies a put, which must have passed `checkLease` and `checkIgnored`.
+ * @param meter Undefined if no client is waiting for the response.
+ */
 export function put(
   store: KeyStore,
   request: PutRequest,
@@ -77,7 +80,7 @@ export function put(
     : { header, prevKv: undefined, previous };
 }
 
-/** @param meter Undefined if no client waits. */
+/** Deletes the keys of a range. @param meter Undefined if no client is waiting for the response. */
 export function deleteRange(
   store: KeyStore,
   request: DeleteRangeRequest,

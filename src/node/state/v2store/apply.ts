@@ -6,8 +6,9 @@ import type { Nanoseconds, TreeStore, TtlOptions } from "./tree-store.ts";
 import type { V2Error } from "./v2-error.ts";
 
 /**
- * Returns undefined for SYNC, which has no response, and for GET, which does not belong in the log.
- * `Cluster.applyRequest` must run first, to handle member attributes and the cluster version.
+ * Applies a request and returns its result. Returns undefined for SYNC, which has no response, and for GET, which does
+ * not belong in the log. `RaftCluster.applyRequest` must run first, to handle member attributes and the cluster
+ * version.
  * @param now This member's time, used only for the TTLs in responses.
  */
 export function applyRequest(
@@ -26,7 +27,7 @@ export function applyRequest(
         ? store.compareAndDelete(path, request.prevValue, request.prevIndex, now)
         : store.delete(path, dir, recursive, now);
     case "QGET":
-      // The member that answers a client finishes a long listing after the entry.
+      // A long listing of users' keys is only started here. The member that responds to the client finishes it later.
       return `${path}/`.startsWith("/1/")
         ? store.open(path, recursive, request.sorted, now)
         : store.get(path, recursive, request.sorted, now);

@@ -63,7 +63,10 @@ export class EventHistory {
   }
 }
 
-/** No watch receives a refresh. Its values would let 1,000 short requests copy one value into a snapshot 2,000 times. */
+/**
+ * Strips the values from a refresh event, which no watch receives anyway. Otherwise 1,000 short requests could put
+ * 2,000 copies of one large value into a snapshot.
+ */
 function withoutValues(event: Event): Event {
   const emptied = (node: NodeView): NodeView => ({ ...node, value: node.value && "" });
   return { ...event, node: emptied(event.node), prevNode: event.prevNode && emptied(event.prevNode) };

@@ -20,7 +20,7 @@ export interface NodeView {
   /** Undefined for a directory or a deleted node. */
   readonly value: string | undefined;
   readonly dir: boolean;
-  /** Nanoseconds since 1970; undefined: permanent. */
+  /** Nanoseconds since 1970, or undefined if the node never expires. */
   readonly expiration: bigint | undefined;
   /** The seconds left, rounded up. The JSON omits 0. */
   readonly ttl: number;

@@ -6,7 +6,7 @@ import { goString, goStringPieces, goTime } from "#lib/go/json.ts";
 import type { Event, NodeView } from "./event.ts";
 import { V2_ERRORS, type V2Error } from "./v2-error.ts";
 
-/** The root of users' keys, which they never see. */
+/** The directory that holds users' keys. Clients never see this prefix. */
 const USERS_ROOT = "/1";
 
 /** Renders a response body without a final newline, and strips `/1` from the keys. */
@@ -17,7 +17,10 @@ export function renderEvent(event: Event): string {
 /** The minimum length of every piece except the last. */
 export const PIECE_CHARACTERS = 2 ** 16;
 
-/** Returns the length of the event's own values. From `PIECE_CHARACTERS` on, use `renderPieces`. */
+/**
+ * Returns the total length of the event's value and previous value. If it is `PIECE_CHARACTERS` or more, use
+ * `renderPieces`.
+ */
 export function valueLengthOf({ node, prevNode }: Event): number {
   return (node.value?.length ?? 0) + (prevNode?.value?.length ?? 0);
 }
@@ -69,7 +72,7 @@ export function renderSavedEvent(event: Event): string {
   return event.refresh ? `${text.slice(0, -1)},"refresh":true}` : text;
 }
 
-/** @param skip Characters to leave out at the beginning of every key. */
+/** Renders an event, leaving out the first `skip` characters of every key. */
 function renderEventFrom({ action, node, prevNode }: Event, skip: number): string {
   const text = `{"action":"${action}","node":${renderNode(node, skip)}`;
   return prevNode === undefined ? `${text}}` : `${text},"prevNode":${renderNode(prevNode, skip)}}`;
@@ -125,7 +128,7 @@ function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number
 function headOf(node: NodeView, skip: number): string {
   const { key, value } = node;
   const shown = skip === 0 ? key : key.slice(skip);
-  // The root of users' keys, whose key is not shown, is a directory.
+  // Only the root of users' keys has an empty key, and it is a directory.
   if (shown === "") return '{"dir":true';
   let text = `{"key":${goString(shown)}`;
   if (value !== undefined) text += `,"value":${goString(value)}`;

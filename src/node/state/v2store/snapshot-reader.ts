@@ -71,7 +71,7 @@ class StoreReader {
       throw refused(`its version is ${version}, but only ${STORE_VERSION} is supported`);
   }
 
-  /** Uses an explicit stack, because a deep path could overflow the call stack. */
+  /** Reads the tree with an explicit stack, because a deep path could overflow the call stack. */
   #tree(): TreeNode {
     const json = this.#json;
     const open: OpenNode[] = [this.#open("/", "")];
@@ -213,7 +213,7 @@ class StoreReader {
     return { action, node, prevNode, etcdIndex: node.modifiedIndex, refresh };
   }
 
-  /** Events in the history never list child nodes. */
+  /** Reads an event's node. Events in the history never list child nodes. */
   #view(): NodeView {
     const json = this.#json;
     let key = "";

@@ -121,7 +121,7 @@ function* textsOf({ root, index, history, stats }: StoreState, number: number): 
     }
   }
   text += ',"WatcherHub":{"EventHistory":{"Queue":{"Events":[';
-  // A young store's ring is mostly empty, so the slots after the last event are written in one step.
+  // A new store's ring is mostly empty, so the slots after the last event are written in one step.
   const used = history.events.slice(0, Math.max(0, history.events.findLastIndex(Boolean)) + 1);
   for (const [at, event] of used.entries()) {
     text += `${at === 0 ? "" : ","}${event === undefined ? "null" : renderSavedEvent(event)}`;

@@ -32,7 +32,7 @@ export interface OperationCount {
   readonly failed: number;
 }
 
-/** Counted since the start of the process, unlike `stats()`, whose numbers are part of the saved store. */
+/** Counters since the start of the process. The numbers in `Stats`, by contrast, are saved with the store. */
 export interface StoreMetrics {
   readonly reads: Readonly<Record<"get" | "getRecursive", OperationCount>>;
   readonly writes: Readonly<Record<Write, OperationCount>>;
@@ -84,7 +84,7 @@ export class Statistics {
     this.#writes[write].add(ok, this.stats);
   }
 
-  /** etcd counts a failed write below a file twice, the first time always as a set. */
+  /** Counts a write that failed because its parent is a file. etcd counts it twice, the first time always as a set. */
   belowFile(write: Write): void {
     this.stats.setsFail += 1;
     this.#writes[write].failed += 1;

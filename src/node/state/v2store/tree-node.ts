@@ -4,7 +4,7 @@ import type { HeapItem } from "#lib/heap.ts";
 /** The children of a directory, with the old entries that a running snapshot needs (`snapshot-writer.ts`). */
 export class Children {
   readonly entries: Map<string, TreeNode> = new Map();
-  /** The entries at the start of snapshot number `beforeOf`, for the names changed since then. */
+  /** For each name that has changed since snapshot number `beforeSnapshot` began, the entry that it had then. */
   before: Map<string, TreeNode | undefined> | undefined;
   beforeOf = 0;
   /** The number of the last snapshot that visited this directory. */
@@ -21,7 +21,7 @@ export class TreeNode implements HeapItem {
   readonly children: Children | undefined;
   readonly createdIndex: number;
   readonly modifiedIndex: number;
-  /** Nanoseconds since 1970; undefined: permanent. */
+  /** Nanoseconds since 1970, or undefined if the node never expires. */
   readonly expiration: bigint | undefined;
   heapIndex = -1;
 

@@ -23,7 +23,7 @@ import { type V2Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
 export type Nanoseconds = bigint;
 
 export interface TtlOptions {
-  /** Undefined: permanent. */
+  /** Undefined if the node never expires. */
   readonly expiration: Nanoseconds | undefined;
   /** Renews only the TTL. The value stays, and watchers are not notified. */
   readonly refresh: boolean;
@@ -70,7 +70,10 @@ export class TreeStore {
     return this.#heap.size > 0;
   }
 
-  /** The number of successful reads. Every request causes a failed one, which finds authentication disabled. */
+  /**
+   * The number of successful reads. Failed reads are left out, because every request causes one when it checks whether
+   * authentication is enabled and finds that it is not.
+   */
   get readCount(): number {
     return this.#statistics.stats.getsSuccess;
   }
@@ -98,7 +101,7 @@ export class TreeStore {
     return listing.rest.next().done === true ? event : { ...event, listing };
   }
 
-  /** The length of a key's value, or the number of nodes that its listing has. Neither counts as a read. */
+  /** Returns the length of a key's value and the number of nodes in its listing. This does not count as a read. */
   sizeOf(clean: string, recursive: boolean): { readonly characters: number; readonly nodes: number } {
     const found = this.#find(clean);
     if (found instanceof V2Error) return { characters: 0, nodes: 0 };
@@ -144,7 +147,7 @@ export class TreeStore {
 
   update(path: string, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
-    // etcd counts the errors of its early returns as successes, here and below.
+    // etcd counts some early errors as successes, so we do too, here and below.
     if (READ_ONLY.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("update", false, found);
@@ -222,7 +225,7 @@ export class TreeStore {
     }
   }
 
-  /** May deliver events from the history before it returns. */
+  /** Starts a watch. Events from the history may be delivered before this method returns. */
   watch(request: WatchRequest): V2Watch | V2Error {
     const { recursive, stream } = request;
     const path = cleanPath(request.path);
@@ -236,7 +239,7 @@ export class TreeStore {
     let event = this.#history.find(path, recursive, since);
     while (event !== undefined) {
       past.push(event);
-      // etcd drops a stream whose first event came from the history. Ours continues.
+      // etcd ends a streaming watch whose first event came from the history. We keep it going.
       event = stream ? this.#history.find(path, recursive, event.node.modifiedIndex + 1) : undefined;
     }
     return this.#hub.watch(path, since, this.#index, request, past);
@@ -249,7 +252,7 @@ export class TreeStore {
 
   /**
    * Like `save`, but lazily and in chunks of about 64 KiB, so that a large store does not block. The snapshot shows the
-   * state at the call. A second call first buffers the rest of an unfinished snapshot.
+   * state at the time of the call. If an earlier snapshot is unfinished, its remaining chunks are buffered first.
    */
   saveChunks(): IterableIterator<Uint8Array> {
     this.#snapshotWriter?.finish();
@@ -397,7 +400,7 @@ export class TreeStore {
     this.#snapshotWriter?.preserve(children, name);
   }
 
-  /** The node at `path` must exist. */
+  /** Returns the children of the parent of `path`, which must exist. */
   #siblingsOf(path: string): Children {
     const parent = this.#find(path.slice(0, path.lastIndexOf("/")) || "/");
     return childrenOf(must(parent instanceof TreeNode ? parent : undefined, () => `${path} has no parent`));

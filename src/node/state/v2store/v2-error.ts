@@ -25,7 +25,7 @@ export const V2_ERRORS = {
 } as const;
 export type V2ErrorName = keyof typeof V2_ERRORS;
 
-/** Returned rather than thrown, because it is an ordinary, deterministic result on the hot path. */
+/** An error is returned rather than thrown, because it is an ordinary, deterministic result on the hot path. */
 export class V2Error {
   readonly name: V2ErrorName;
   /** Usually the full path in the store. The JSON omits an empty cause. */

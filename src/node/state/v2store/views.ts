@@ -6,7 +6,7 @@ import { isHiddenName, type TreeNode } from "./tree-node.ts";
 
 const SECOND = 1_000_000_000n;
 
-/** @param nodes The children to list, which the caller may fill in later. */
+/** Converts a tree node to a response node. @param nodes The children to list, which the caller may fill in later. */
 export function viewOf(node: TreeNode, now: bigint, nodes: readonly NodeView[] | undefined): NodeView {
   const { path, value, children, expiration, modifiedIndex, createdIndex } = node;
   return {
@@ -21,13 +21,16 @@ export function viewOf(node: TreeNode, now: bigint, nodes: readonly NodeView[] |
   };
 }
 
-/** Rounds up. The result is negative for a past expiration. */
+/** Returns the seconds until `expiration`, rounded up. The result is negative if it has passed. */
 function secondsUntil(expiration: bigint, now: bigint): number {
   const left = expiration - now;
   return Number(left / SECOND) + (left % SECOND > 0n ? 1 : 0);
 }
 
-/** Nodes never change, so a copy of each directory's list is a snapshot. Views and order follow in steps. */
+/**
+ * Starts a listing that fills `views` in steps. Only each directory's list of nodes is copied now. Nodes never change,
+ * so those copies are a consistent snapshot, which the steps can then sort and convert.
+ */
 export function openListing(
   top: TreeNode,
   recursive: boolean,

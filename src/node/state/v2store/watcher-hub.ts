@@ -77,7 +77,11 @@ export class WatcherHub {
     return this.#count;
   }
 
-  /** @param past Events from the history. The first one ends a watch that is not a stream. */
+  /**
+   * Starts a watch.
+   * @param past Events from the history, which are delivered at once. Unless the watch is a stream, it ends after the
+   * first.
+   */
   watch(
     path: string,
     since: number,

@@ -1,4 +1,4 @@
-/** Checks an SQLite file from another member, which must be one that this version could have written. */
+/** Checks an SQLite file from another member. It is only accepted if this version of quorate could have written it. */
 import { once } from "node:events";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
@@ -28,7 +28,8 @@ const INVALID_REVISION = `SELECT 1 FROM revision WHERE number NOT BETWEEN 1 AND 
 const INVALID_ITEM = `SELECT 1 FROM item WHERE length(key) = 0 OR bucket NOT IN (${BUCKETS.map(() => "?").join()})`;
 
 /**
- * Reads the whole file on its own thread, except after an upgrade. It does not change the file.
+ * Checks the whole file without changing it. The work runs on its own thread, unless quorate's files have been
+ * upgraded.
  * @throws RefusedError database_invalid, or a system error.
  */
 export async function checkReceived(file: ReceivedFile): Promise<void> {
@@ -46,7 +47,10 @@ async function findDefectOnThread(workerData: ReceivedFile): Promise<string | un
   return defect;
 }
 
-/** The work of `checkReceived`, on the calling thread. @returns the rest of a sentence about the database. */
+/**
+ * The work of `checkReceived`, on the calling thread. Returns the end of the error message, such as "has an invalid
+ * item", or undefined if the file is valid.
+ */
 export function findDefect(file: ReceivedFile): string | undefined {
   const header = readHeader(file.path);
   if (!isStandalone(header) || !hasOneSchemaPage(header)) return "has an unexpected header";

@@ -28,8 +28,8 @@ export function isStandalone(header: Uint8Array): boolean {
 }
 
 /**
- * Our schema fits into one page. SQLite loads a schema before it can check the file, and would practically never finish
- * a tree whose branches all lead to the same pages.
+ * Whether the schema fits into one page, as ours does. SQLite loads the schema before it can check the file, and a
+ * crafted tree whose branches all lead to the same pages would take practically forever to load.
  */
 export function hasOneSchemaPage(header: Uint8Array): boolean {
   return header[SCHEMA_PAGE_TYPE_OFFSET] === TABLE_LEAF;
