@@ -182,7 +182,8 @@ class Draft {
   #makeLearner(id: bigint): void {
     if (!this.#isMember(id)) this.#added.add(id);
     this.#voters.delete(id);
-    (this.#votersOutgoing.has(id) ? this.#learnersNext : this.#learners).add(id);
+    if (this.#votersOutgoing.has(id)) this.#learnersNext.add(id);
+    else this.#learners.add(id);
   }
 
   #remove(id: bigint): void {

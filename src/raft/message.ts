@@ -208,7 +208,7 @@ export function isWellFormed(m: Message): boolean {
   for (const entry of m.entries) {
     index += 1;
     if (entry.index !== index || entry.term < term) return false;
-    ({ term } = entry);
+    term = entry.term;
   }
   return term <= m.term;
 }

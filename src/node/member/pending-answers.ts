@@ -42,7 +42,7 @@ export class PendingAnswers {
     return new Promise((resolve, reject) => {
       this.#wait(ticket, {
         settle: (outcome) => {
-          if (outcome.type === "refused") reject(outcome.error);
+          if (outcome.type === "rejected") reject(outcome.error);
           else resolve(responseOf(outcome));
         },
         fail: (outcome) => reject(rpcRefusal(outcome.reason, outcome.message)),

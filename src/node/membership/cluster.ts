@@ -41,7 +41,7 @@ export type ChangeOutcome =
   | { readonly type: "added" | "promoted" | "updated"; readonly member: Member }
   /** `member` is undefined if the member was unknown. */
   | { readonly type: "removed"; readonly id: bigint; readonly member: Member | undefined }
-  | { readonly type: "refused"; readonly reason: ChangeRefusal };
+  | { readonly type: "rejected"; readonly reason: ChangeRefusal };
 
 /** The result of a write to one of the cluster's own keys. */
 export type OwnKeyOutcome =
@@ -137,14 +137,14 @@ export class Cluster {
   /** Applies a committed change, unless `check` rejects it. */
   apply(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const reason = this.check(change, now);
-    return reason === undefined ? this.applyChecked(change, now) : { type: "refused", reason };
+    return reason === undefined ? this.applyChecked(change, now) : { type: "rejected", reason };
   }
 
   /**
    * Applies a change that has already passed `check`. It does not check again, because the extra reads would show up in
    * the store's statistics.
    */
-  applyChecked(change: ConfChangeV1, now: Nanoseconds): Exclude<ChangeOutcome, { type: "refused" }> {
+  applyChecked(change: ConfChangeV1, now: Nanoseconds): Exclude<ChangeOutcome, { type: "rejected" }> {
     const { type, nodeId: id } = change;
     const known = this.#members.get(id);
     if (type === "removeNode") {

@@ -188,7 +188,7 @@ export class Applier {
     if (change === undefined) return;
     const outcome = this.#change(change, now);
     const ticket = this.#ticketOf(change.id, entry);
-    if (outcome.type === "refused") {
+    if (outcome.type === "rejected") {
       const message = CHANGE_REFUSALS[outcome.reason];
       settings.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
       const reason = outcome.reason === "malformed" ? "raft" : outcome.reason;
@@ -207,7 +207,7 @@ export class Applier {
     if (reason !== undefined) {
       // Raft must still see the change, as a no-op.
       core.applyConfChange({ ...change, nodeId: NONE });
-      return { type: "refused", reason };
+      return { type: "rejected", reason };
     }
     try {
       state.confState = core.applyConfChange(change);
@@ -215,7 +215,7 @@ export class Applier {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       settings.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
-      return { type: "refused", reason: "malformed" };
+      return { type: "rejected", reason: "malformed" };
     }
     return cluster.applyChecked(change, now);
   }
@@ -230,7 +230,7 @@ export class Applier {
     return undefined;
   }
 
-  #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
+  #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "rejected" }>): void {
     const { effects, settings } = this.#context;
     if (outcome.type === "removed") {
       this.#v3.mirror(storeRemoval, outcome.id);

@@ -38,7 +38,7 @@ export type Outcome =
   /** A v3 request was applied. */
   | { readonly type: "responded"; readonly response: V3Response }
   /** A v3 request was rejected. */
-  | { readonly type: "refused"; readonly error: RpcError }
+  | { readonly type: "rejected"; readonly error: RpcError }
   /** A membership change was applied. */
   | { readonly type: "changed" }
   /** A linearizable read may proceed. */

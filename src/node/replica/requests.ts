@@ -29,7 +29,7 @@ const APPLY_GAP_MAX = 5_000;
 /** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */
 const PROPOSAL_BYTES_MAX = 10 * 2 ** 20 - 2 ** 12;
 
-const TOO_LARGE: Outcome = { type: "refused", error: RPC_ERRORS.requestTooLarge };
+const TOO_LARGE: Outcome = { type: "rejected", error: RPC_ERRORS.requestTooLarge };
 
 /** etcd's request timeout (`server/config/config.go`, ReqTimeout). */
 export const requestTimeoutMs = (electionMs: number): number => 5_000 + 2 * electionMs;

@@ -66,14 +66,14 @@ export class V3Applier {
     const hasOldMembers = mayHaveOldMembers(clusterVersion);
     const entry = { index, now, isServing: ticket !== undefined, hasOldMembers, clusterVersion };
     const outcome = this.#context.state.v3.apply(request, entry);
-    const succeeded = outcome.type === "answered" || outcome.type === "membership";
+    const succeeded = outcome.type === "responded" || outcome.type === "membership";
     applyMeter?.applyEnds("v3", operationIn(request), succeeded);
     switch (outcome.type) {
-      case "answered":
+      case "responded":
         this.#emitCompaction(before);
         this.#answer(ticket, { type: "responded", response: outcome.response });
         break;
-      case "refused":
+      case "rejected":
         if (outcome.error === RPC_ERRORS.noSpace) this.#outOfSpace(ticket, outcome);
         else this.#answer(ticket, outcome);
         break;
@@ -87,7 +87,7 @@ export class V3Applier {
         this.#context.settings.logger.error(
           () => `skipped entry ${index}: its request type does not exist in etcd 3.5`,
         );
-        this.#answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
+        this.#answer(ticket, { type: "rejected", error: RPC_ERRORS.notCapable });
         break;
       default:
         outcome satisfies never;

@@ -63,12 +63,12 @@ export interface AppliedEntry {
 
 export type V3Outcome =
   /** The response header has only the revision. */
-  | { readonly type: "answered"; readonly response: V3Response }
+  | { readonly type: "responded"; readonly response: V3Response }
   /**
    * The state is unchanged, with two exceptions. One is the write that exceeds the quota (`noSpace` without an active
    * alarm, which the caller must raise). The other is a transaction whose reads alone failed.
    */
-  | { readonly type: "refused"; readonly error: RpcError }
+  | { readonly type: "rejected"; readonly error: RpcError }
   /** A membership command, which the caller applies. */
   | { readonly type: "membership"; readonly command: MembershipCommand }
   /** A read that no client of this member is waiting for. */
@@ -138,7 +138,7 @@ export class V3Machine {
       return this.#applyCommand(command, request.header ?? NOBODY, entry);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      return { type: "refused", error };
+      return { type: "rejected", error };
     }
   }
 
@@ -154,9 +154,9 @@ export class V3Machine {
       command.kind === "txn"
         ? this.#applyTxn(command.request, caller, entry.isServing)
         : answered(this.#execute(command, entry));
-    return isWithinQuota || outcome.type === "refused"
+    return isWithinQuota || outcome.type === "rejected"
       ? outcome
-      : { type: "refused", error: RPC_ERRORS.noSpace };
+      : { type: "rejected", error: RPC_ERRORS.noSpace };
   }
 
   /**
@@ -185,8 +185,8 @@ export class V3Machine {
   #applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
     const refusal = isServing ? rpcErrorOf(() => checkReads(this, caller, request)) : undefined;
     const done = this.kv.txn(request, isServing && refusal === undefined);
-    if (refusal !== undefined) return { type: "refused", error: refusal };
-    return "error" in done ? { type: "refused", error: done.error } : answered(done.response);
+    if (refusal !== undefined) return { type: "rejected", error: refusal };
+    return "error" in done ? { type: "rejected", error: done.error } : answered(done.response);
   }
 
   /** @throws RpcError, leaving the state unchanged. */
@@ -298,4 +298,4 @@ export class V3Machine {
   }
 }
 
-const answered = (response: V3Response): V3Outcome => ({ type: "answered", response });
+const answered = (response: V3Response): V3Outcome => ({ type: "responded", response });

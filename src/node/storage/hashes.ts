@@ -108,7 +108,11 @@ function keptOf(
   const newest = newestAt(contents, compactRevision);
   if (!isAnyLeft && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
   let ordinal = 0;
-  return ({ value }) => newest.get(keyOf(value)) === ordinal++ && !changed.has(keyOf(value));
+  return ({ value }) => {
+    const isNewest = newest.get(keyOf(value)) === ordinal;
+    ordinal += 1;
+    return isNewest && !changed.has(keyOf(value));
+  };
 }
 
 /** Returns the ordinal of each live key's newest revision up to `revision`. */

@@ -21,7 +21,7 @@ export interface ImportData {
 /** The caller throws `rejected` as a RefusedError, and `failed` as an EnvironmentError. */
 export type ImportResult =
   | { readonly type: "done" }
-  | { readonly type: "refused" | "failed"; readonly failure: SqliteFailure };
+  | { readonly type: "rejected" | "failed"; readonly failure: SqliteFailure };
 
 /** Bounds each transaction, because SQLite holds its changes in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
@@ -33,11 +33,12 @@ const TRANSACTION_BYTES = 8 * 1024 * 1024;
  * @throws RefusedError bbolt_damaged, revision_key: not an etcd database; EnvironmentError.
  */
 export async function importBbolt(from: string, to: string): Promise<void> {
-  const result = await (isUpgraded() ? convertBbolt : convertOnThread)({ from, to });
+  const convert = isUpgraded() ? convertBbolt : convertOnThread;
+  const result = await convert({ from, to });
   if (result.type === "done") return;
   await rm(to, { force: true });
   const { failure } = result;
-  throw result.type === "refused"
+  throw result.type === "rejected"
     ? new RefusedError(failure.code, failure.problem, { advice: failure.advice })
     : fromFailure(failure);
 }
@@ -65,7 +66,7 @@ export async function convertBbolt(data: ImportData): Promise<ImportResult> {
     return { type: "done" };
   } catch (error) {
     if (error instanceof RefusedError)
-      return { type: "refused", failure: { code: error.code, ...toProblem(error) } };
+      return { type: "rejected", failure: { code: error.code, ...toProblem(error) } };
     return { type: "failed", failure: toFailure(to, error) };
   }
 }

@@ -48,7 +48,8 @@ export class FileWriter implements BatchTarget {
   /** `value` must not change until `flush`. */
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
     this.#deleteRun();
-    if (this.#group.push(main, sub, isTombstone ? 1 : 0, value) < GROUP_ROWS * COLUMNS) return;
+    this.#group.push(main, sub, isTombstone ? 1 : 0, value);
+    if (this.#group.length < GROUP_ROWS * COLUMNS) return;
     this.#putGroup.run(...this.#group);
     this.#group = [];
   }

@@ -51,11 +51,10 @@ export class WriterHost {
   }
 
   #staysInline(command: WriterCommand): boolean {
-    if (command.type === "chunk")
-      return (
-        command.bytes.length <= INLINE_CHUNK_BYTES_MAX && ++this.#transactions <= INLINE_TRANSACTIONS_MAX
-      );
-    return command.type === "close";
+    if (command.type !== "chunk") return command.type === "close";
+    if (command.bytes.length > INLINE_CHUNK_BYTES_MAX) return false;
+    this.#transactions += 1;
+    return this.#transactions <= INLINE_TRANSACTIONS_MAX;
   }
 
   /**

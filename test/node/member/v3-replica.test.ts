@@ -72,7 +72,7 @@ test("a put is answered by the member that received it, and applied by all", () 
 test("an error from the state machine is returned as the request's outcome", () => {
   const group = new Group();
   const outcome = ask(group, group.ready(), "put", put("k", "v", 7n));
-  expect(outcome).toEqual({ type: "refused", error: RPC_ERRORS.leaseNotFound });
+  expect(outcome).toEqual({ type: "rejected", error: RPC_ERRORS.leaseNotFound });
 });
 
 test("an oversized request is rejected before it reaches the log", () => {
@@ -80,7 +80,7 @@ test("an oversized request is rejected before it reaches the log", () => {
   const leader = group.ready();
   const { committed } = leader.replica;
   const outcome = ask(group, leader, "put", put("k", "v".repeat(100)));
-  expect(outcome).toEqual({ type: "refused", error: RPC_ERRORS.requestTooLarge });
+  expect(outcome).toEqual({ type: "rejected", error: RPC_ERRORS.requestTooLarge });
   expect(leader.replica.committed).toBe(committed);
 });
 
@@ -200,9 +200,9 @@ test("a member that exceeds its quota raises the NOSPACE alarm before it returns
   const outcomes = Array.from({ length: 12 }, (_, at) =>
     ask(group, leader, "put", put(`k${at}`, "v".repeat(99_000))),
   );
-  const refused = outcomes.findIndex((outcome) => outcome?.type === "refused");
+  const refused = outcomes.findIndex((outcome) => outcome?.type === "rejected");
   expect(refused).toBeGreaterThan(5);
-  expect(outcomes[refused]).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
+  expect(outcomes[refused]).toEqual({ type: "rejected", error: RPC_ERRORS.noSpace });
   for (const { replica } of group.nodes.values())
     expect(replica.v3.alarms.get(0)).toEqual([{ memberId: leader.id, alarm: 1 }]);
   // The put that exceeded the quota was applied. The alarm blocks all later ones.
@@ -219,7 +219,7 @@ test("a compaction is reported with the previous compact revision", () => {
   ask(group, leader, "compaction", { revision: 3, physical: false });
   ask(group, leader, "compaction", { revision: 5, physical: false });
   expect(ask(group, leader, "compaction", { revision: 5, physical: false })).toMatchObject({
-    type: "refused",
+    type: "rejected",
   });
   expect(leader.saw("compact").map(({ revision, before }) => [before, revision])).toEqual([
     [-1, 3],

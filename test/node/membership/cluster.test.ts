@@ -120,7 +120,7 @@ describe("a member", () => {
       "/0/removed_members/2": "",
     });
     expect(store.index).toBe(4);
-    expect(cluster.apply(add(member(2n)), NOW)).toEqual({ type: "refused", reason: "idRemoved" });
+    expect(cluster.apply(add(member(2n)), NOW)).toEqual({ type: "rejected", reason: "idRemoved" });
   });
 });
 
@@ -152,7 +152,7 @@ describe("membership change validation", () => {
     const before = store.index;
     const members = cluster.members;
     expect(cluster.check(change, NOW)).toBe(reason);
-    expect(cluster.apply(change, NOW)).toEqual({ type: "refused", reason });
+    expect(cluster.apply(change, NOW)).toEqual({ type: "rejected", reason });
     expect(CHANGE_REFUSALS[reason]).toMatch(/^membership: /);
     expect([store.index, cluster.members]).toEqual([before, members]);
   });
@@ -206,7 +206,7 @@ test("a new or joined cluster lists its initial members before the log adds them
   const cluster = new Cluster(0xc1n, store, initial);
   expect([cluster.id, cluster.members]).toEqual([0xc1n, [member(1n), member(2n)]]);
   expect(cluster.apply(add(member(1n)), NOW)).toMatchObject({ type: "added" });
-  expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "refused", reason: "idNotFound" });
+  expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "rejected", reason: "idNotFound" });
 });
 
 describe("recovery from a snapshot", () => {

@@ -287,9 +287,9 @@ test("with etcd 3.4 members, a lease revoke by root with an outdated auth revisi
     const header = { id: 1n, ...caller };
     const request = newInternalRaftRequest({ header, leaseRevoke: newLeaseRevokeRequest({ id }) });
     const outcome = cluster.apply(request, { hasOldMembers });
-    return outcome.type === "refused" ? outcome.error : outcome.type;
+    return outcome.type === "rejected" ? outcome.error : outcome.type;
   };
   expect(end(1n, true, before)).toBe(RPC_ERRORS.authOldRevision);
-  expect(end(1n, true, cluster.as("root"))).toBe("answered");
-  expect(end(2n, false, before)).toBe("answered");
+  expect(end(1n, true, cluster.as("root"))).toBe("responded");
+  expect(end(2n, false, before)).toBe("responded");
 });

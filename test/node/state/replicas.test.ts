@@ -211,7 +211,7 @@ test("members that apply the same log reach the same state", () => {
           const made = requestOf(kind, content, caller);
           const before = asked.contents;
           const outcome = asked.apply(made, { isServing: true });
-          const isRefused = outcome.type === "refused" && !isAfterwards(asked, made, outcome.error);
+          const isRefused = outcome.type === "rejected" && !isAfterwards(asked, made, outcome.error);
           expect(isRefused ? asked.contents : before).toEqual(before);
           following.apply(made, { isServing: false });
           if (isRestarted) restarted.restart();

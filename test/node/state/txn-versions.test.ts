@@ -28,7 +28,7 @@ test.for([
     member.must("authEnable", {});
     const request = requestOf("txn", newTxnRequest({ success }), member.as(user));
     const rejects = (clusterVersion: string): boolean =>
-      member.apply(request, { clusterVersion }).type === "refused";
+      member.apply(request, { clusterVersion }).type === "rejected";
     expect(["3.5.0", "3.6.0", "3.7.0"].filter(rejects)).toEqual(rejectedBy);
   },
 );

@@ -74,11 +74,11 @@ test("revoking a lease deletes its keys in order in one revision, or in none if 
     "key 6_1t 0a0162",
   ]);
   expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n }))).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.leaseNotFound,
   });
   expect(member.serve("put", put("a", { lease: 1n }))).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.leaseNotFound,
   });
 });
@@ -137,13 +137,13 @@ test("membership commands are passed on, and unknown ones are reported", () => {
     deleteRange: newDeleteRangeRequest(),
     authEnable: {},
   });
-  expect(member.apply(both, {})).toMatchObject({ type: "answered", response: { header: { revision: 2 } } });
+  expect(member.apply(both, {})).toMatchObject({ type: "responded", response: { header: { revision: 2 } } });
 });
 
 test("a request without a header is treated as anonymous", () => {
   const member = withUsers();
   expect(member.apply(newInternalRaftRequest({ put: put("a") }), {})).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.userEmpty,
   });
 });
@@ -154,25 +154,25 @@ test("a simple token carries the index before its entry's, as in etcd 3.5", () =
     requestOf("authenticate", { name: "alice", password: "", simpleToken: "AbC" }),
     { index: 40 },
   );
-  expect(answer).toMatchObject({ type: "answered", response: { token: "AbC.39" } });
+  expect(answer).toMatchObject({ type: "responded", response: { token: "AbC.39" } });
   expect(member.machine.auth.callerOfToken("AbC.39", 0).username).toBe("alice");
 });
 
 test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
   const member = new Member({ quotaBytes: 400 });
-  expect(member.serve("put", put("a")).type).toBe("answered");
+  expect(member.serve("put", put("a")).type).toBe("responded");
   expect(member.serve("put", put("b", { value: new Uint8Array(100) }))).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.noSpace,
   });
   expect(member.machine.kv.revision).toBe(3);
   const txn = newTxnRequest({ success: [newRequestOp({ requestPut: put("c") })] });
-  expect(member.serve("txn", txn)).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
+  expect(member.serve("txn", txn)).toEqual({ type: "rejected", error: RPC_ERRORS.noSpace });
   expect(member.machine.kv.revision).toBe(4);
-  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("answered");
+  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("responded");
   // Any other error takes precedence over the quota's.
   expect(member.serve("put", put("a", { lease: 5n }))).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.leaseNotFound,
   });
 });
@@ -184,7 +184,7 @@ test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes o
   expect(member.must("alarm", alarm(activate, nospace))).toMatchObject({
     alarms: [{ memberId: 1n, alarm: nospace }],
   });
-  const refused = { type: "refused", error: RPC_ERRORS.noSpace };
+  const refused = { type: "rejected", error: RPC_ERRORS.noSpace };
   const writing = [newRequestOp({ requestPut: put("b") })];
   const inside = newTxnRequest({ success: writing });
   expect(member.serve("put", put("b"))).toEqual(refused);
@@ -193,14 +193,14 @@ test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes o
   expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(refused);
   // No member checks nested transactions for puts.
   expect(member.serve("txn", newTxnRequest({ success: [newRequestOp({ requestTxn: inside })] })).type).toBe(
-    "answered",
+    "responded",
   );
   expect(member.machine.kv.revision).toBe(3);
-  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).type).toBe("answered");
-  expect(member.serve("compaction", newCompactionRequest({ revision: 2 })).type).toBe("answered");
-  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("answered");
+  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).type).toBe("responded");
+  expect(member.serve("compaction", newCompactionRequest({ revision: 2 })).type).toBe("responded");
+  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("responded");
   member.must("alarm", alarm(deactivate, nospace));
-  expect(member.serve("put", put("b")).type).toBe("answered");
+  expect(member.serve("put", put("b")).type).toBe("responded");
 });
 
 test("the CORRUPT alarm blocks key and lease requests, and survives a restart", () => {
@@ -209,7 +209,7 @@ test("the CORRUPT alarm blocks key and lease requests, and survives a restart", 
   member.must("alarm", alarm(activate, corrupt));
   member.restart();
   const before = member.contents;
-  const refused = { type: "refused", error: RPC_ERRORS.corrupt };
+  const refused = { type: "rejected", error: RPC_ERRORS.corrupt };
   const outcomes = [
     member.serve("put", put("b")),
     member.serve("range", rangeOf("b")),
@@ -221,15 +221,15 @@ test("the CORRUPT alarm blocks key and lease requests, and survives a restart", 
   ];
   for (const outcome of outcomes) expect(outcome).toEqual(refused);
   expect(member.contents).toEqual(before);
-  expect(member.serve("leaseCheckpoint", newLeaseCheckpointRequest()).type).toBe("answered");
-  expect(member.serve("authUserList", {}).type).toBe("answered");
+  expect(member.serve("leaseCheckpoint", newLeaseCheckpointRequest()).type).toBe("responded");
+  expect(member.serve("authUserList", {}).type).toBe("responded");
 });
 
 test("deactivating one alarm leaves another active", () => {
   const member = new Member();
   for (const kind of [corrupt, nospace]) member.must("alarm", alarm(activate, kind));
   member.must("alarm", alarm(deactivate, nospace));
-  expect(member.serve("put", put("a"))).toEqual({ type: "refused", error: RPC_ERRORS.corrupt });
+  expect(member.serve("put", put("a"))).toEqual({ type: "rejected", error: RPC_ERRORS.corrupt });
 });
 
 test("alarms are listed, activated and deactivated; unknown types and actions do nothing", () => {
@@ -257,9 +257,9 @@ test("alarms are listed, activated and deactivated; unknown types and actions do
 test("permissions are still checked while an alarm is active", () => {
   const member = withUsers();
   member.must("alarm", alarm(activate, nospace));
-  expect(member.serve("authDisable", {})).toEqual({ type: "refused", error: RPC_ERRORS.userEmpty });
+  expect(member.serve("authDisable", {})).toEqual({ type: "rejected", error: RPC_ERRORS.userEmpty });
   expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") }), member.as("x"))).toEqual({
-    type: "refused",
+    type: "rejected",
     error: RPC_ERRORS.permissionDenied,
   });
 });
@@ -291,8 +291,8 @@ test.each([
   }
   const [asked, other] = members;
   const request = requestOf("txn", putAndRead(read()), asked.as("alice"));
-  expect(asked.apply(request, { isServing: true })).toEqual({ type: "refused", error });
-  expect(other.apply(request, { isServing: false }).type).toBe("answered");
+  expect(asked.apply(request, { isServing: true })).toEqual({ type: "rejected", error });
+  expect(other.apply(request, { isServing: false }).type).toBe("responded");
   expect(asked.machine.kv.revision).toBe(5);
   expect(asked.contents).toEqual(other.contents);
 });
@@ -306,8 +306,8 @@ test("a transaction whose writes are also rejected changes nothing on any member
       success: [newRequestOp({ requestRange: rangeOf("b") }), newRequestOp({ requestPut: denied })],
     });
     const request = requestOf("txn", txn, asked.as("alice"));
-    expect(asked.apply(request, { isServing: true }).type).toBe("refused");
-    expect(other.apply(request, {}).type).toBe("refused");
+    expect(asked.apply(request, { isServing: true }).type).toBe("rejected");
+    expect(other.apply(request, {}).type).toBe("rejected");
   }
   expect(asked.contents).toEqual(before);
   expect(other.contents).toEqual(before);

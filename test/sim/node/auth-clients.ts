@@ -68,6 +68,6 @@ export class AuthClients {
 
 function heardOf(outcome: Outcome, { replica }: SimNode): StepResult {
   if (outcome.type === "failed") return { type: "unknown" };
-  if (outcome.type !== "refused") return { type: "done", revision: replica.v3.kv.revision };
+  if (outcome.type !== "rejected") return { type: "done", revision: replica.v3.kv.revision };
   return RETRYABLE.has(outcome.error) ? { type: "unknown" } : { type: "refused" };
 }

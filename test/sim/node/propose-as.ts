@@ -41,7 +41,7 @@ export function proposeAs<K extends V3Kind>(
       const caller = callerNow();
       const error = refusalOf(node, caller, command);
       if (error === undefined) propose(caller);
-      else onOutcome({ type: "refused", error });
+      else onOutcome({ type: "rejected", error });
     },
   );
 }

@@ -196,7 +196,7 @@ export class V3Clients {
       if (outcome.type === "readable") read();
       else if (outcome.type === "responded") hear(outcomeOf(message.kind, outcome.response));
       else if (outcome.type === "failed") hear({ type: "unknown" });
-      else if (outcome.type !== "refused")
+      else if (outcome.type !== "rejected")
         throw new Violation("answers", `a ${message.kind} was answered with ${outcome.type}`);
       else if (outcome.error === RPC_ERRORS.permissionDenied && user === GUEST)
         this.#authClients?.denials.push({ called, returned: this.#clock++ });

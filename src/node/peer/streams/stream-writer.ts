@@ -130,7 +130,11 @@ export class StreamWriter {
     if (attached.inFlight === 0) {
       attached.encoder.heartbeat(attached.out);
       this.#write(attached);
-    } else if (attached.stalledBeats++ * intervalMs >= this.#link.context.writeTimeoutMs) {
+      return;
+    }
+    const stalledMs = attached.stalledBeats * intervalMs;
+    attached.stalledBeats += 1;
+    if (stalledMs >= this.#link.context.writeTimeoutMs) {
       this.#lost(attached, "heartbeat", `the peer read no data for ${this.#link.context.writeTimeoutMs} ms`);
     }
   }

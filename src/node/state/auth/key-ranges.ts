@@ -117,6 +117,6 @@ const opposite = (side: Side): Side => (side === 0 ? 1 : 0);
 function nodeOf({ begin, end }: Range, isRed: boolean, side: Side, near: Child, far: Child): Node {
   let maxEnd = end;
   for (const child of [near, far])
-    if (child !== undefined && isAfter(child.maxEnd, maxEnd)) ({ maxEnd } = child);
+    if (child !== undefined && isAfter(child.maxEnd, maxEnd)) maxEnd = child.maxEnd;
   return { begin, end, isRed, children: side === 0 ? [near, far] : [far, near], maxEnd };
 }

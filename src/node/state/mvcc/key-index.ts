@@ -114,7 +114,8 @@ export class KeyIndex {
   /** Like `countLive`, including deleted keys that still have a history. */
   countKnown(start: string, end: string | undefined): number {
     if (end !== undefined) this.#seek(end);
-    const [last, lastEnd] = end === undefined ? [this.#chunks.length, 0] : [this.#chunk, this.#at];
+    const last = end === undefined ? this.#chunks.length : this.#chunk;
+    const lastEnd = end === undefined ? 0 : this.#at;
     this.#seek(start);
     let count = lastEnd - this.#at;
     for (let at = this.#chunk; at < last; at += 1) count += this.#chunkAt(at).items.length;
@@ -129,7 +130,8 @@ export class KeyIndex {
     let count = 0;
     for (let from: string | undefined = start; from !== undefined; ) {
       if (end !== undefined) this.#seek(end);
-      const [last, lastEnd] = end === undefined ? [this.#chunks.length, 0] : [this.#chunk, this.#at];
+      const last = end === undefined ? this.#chunks.length : this.#chunk;
+      const lastEnd = end === undefined ? 0 : this.#at;
       this.#seek(from);
       from = undefined;
       for (let at = this.#chunk; at <= last && at < this.#chunks.length && from === undefined; at += 1) {

@@ -139,7 +139,10 @@ export class KeyStore {
       return history?.isLive === true ? [history] : [];
     }
     const found: KeyHistory[] = [];
-    const add = (history: KeyHistory): boolean => !history.isLive || found.push(history) > 0;
+    const add = (history: KeyHistory): boolean => {
+      if (history.isLive) found.push(history);
+      return true;
+    };
     this.index.visit(range.start, range.end, add, true);
     return found;
   }

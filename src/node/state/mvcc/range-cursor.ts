@@ -42,7 +42,8 @@ export class RangeCursor {
    */
   next(store: KeyStore): RangeResponse {
     const request = this.#request;
-    const current = (this.#current ??= store.visible);
+    this.#current ??= store.visible;
+    const current = this.#current;
     const revision = store.readable(request.revision > 0 ? request.revision : current);
     const kvs: Encoded[] = [];
     const part = { keys: 0, bytes: 0, isFull: false };
@@ -52,7 +53,8 @@ export class RangeCursor {
       const isWanted = at !== -1 && this.#count < this.#wanted;
       const hasRoom = kvs.length < this.#valuesMax && part.bytes < PART_BYTES;
       this.#start = history.key;
-      part.isFull = part.keys++ === PART_KEYS || (isWanted && !hasRoom);
+      part.isFull = part.keys === PART_KEYS || (isWanted && !hasRoom);
+      part.keys += 1;
       if (part.isFull) return false;
       if (at !== -1) this.#count += 1;
       if (!isWanted) return true;

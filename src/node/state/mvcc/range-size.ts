@@ -91,7 +91,8 @@ export class ResponseSize {
         sum += bytes;
         largest = Math.max(largest, bytes);
       }
-      return --this.#visitsLeft > 0 && !(isFirstKeys && keys === limit && limit > 0);
+      this.#visitsLeft -= 1;
+      return this.#visitsLeft > 0 && !(isFirstKeys && keys === limit && limit > 0);
     };
     const single = isSingle ? index.get(start) : undefined;
     if (single !== undefined) visit(single);

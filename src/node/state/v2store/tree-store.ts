@@ -336,7 +336,7 @@ export class TreeStore {
         this.#put(children, node);
       }
       if (node.children === undefined) return this.#error("notDirectory", node.path);
-      ({ children } = node);
+      children = node.children;
       start = end + 1;
     }
     return children;

@@ -46,8 +46,8 @@ export class Member {
   /** @throws RpcError what it is rejected with. */
   must<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): V3Response {
     const outcome = this.serve(kind, request, caller);
-    if (outcome.type === "refused") throw outcome.error;
-    if (outcome.type !== "answered") throw new Error(`${kind} was ${outcome.type}`);
+    if (outcome.type === "rejected") throw outcome.error;
+    if (outcome.type !== "responded") throw new Error(`${kind} was ${outcome.type}`);
     return outcome.response;
   }
 

@@ -110,8 +110,8 @@ export class TestNode implements V3NodePort {
       isServing: true,
     });
     this.watches.flush();
-    if (outcome.type === "refused") throw outcome.error;
-    if (outcome.type !== "answered") throw new Error(`unexpected: ${outcome.type}`);
+    if (outcome.type === "rejected") throw outcome.error;
+    if (outcome.type !== "responded") throw new Error(`unexpected: ${outcome.type}`);
     return outcome.response as V3Responses[K];
   }
 
