@@ -5,7 +5,7 @@
 
 /**
  * The members of a group (raftpb.ConfState). Inside the core the lists are sorted and free of duplicates. A
- * configuration from storage or a snapshot must pass through `restore` (confchange.ts) first.
+ * configuration from storage or a snapshot must pass through `restoreConfig` (confchange.ts) first.
  */
 export interface ConfState {
   /** The voters. In a joint configuration, these are the incoming half. */

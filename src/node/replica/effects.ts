@@ -15,7 +15,7 @@ import type { ApiErrorReason } from "./api-error.ts";
 export interface DiskWrite {
   /**
    * A snapshot from the leader. Store its file, then its WAL mark, then the fields below. Finally install its database
-   * and pass that to `Replica.written` (etcd `server/storage/storage.go`).
+   * and pass that to `Replica.onWritten` (etcd `server/storage/storage.go`).
    */
   readonly snapshot: Snapshot | undefined;
   /** An entry replaces all stored entries at and after its index. */
@@ -23,11 +23,11 @@ export interface DiskWrite {
   /** Written after the entries. Undefined if unchanged. */
   readonly hardState: HardState | undefined;
   /**
-   * If true, call `Replica.written` once this write and all earlier ones are durable. If false, write it in order but
+   * If true, call `Replica.onWritten` once this write and all earlier ones are durable. If false, write it in order but
    * do not report it: it holds only a commit index, which can be learned again.
    */
   readonly mustSync: boolean;
-  /** The Raft messages that `Replica.written` delivers. */
+  /** The Raft messages that `Replica.onWritten` delivers. */
   readonly responses: readonly Message[];
 }
 
@@ -59,7 +59,7 @@ export type Effect =
   /** Send a snapshot to a peer, then call `Replica.reportSnapshot`. */
   | { readonly type: "sendSnapshot"; readonly message: Message; readonly index: number }
   /**
-   * Concatenate the pieces, over any number of turns, then call `Replica.snapshotGathered`. Only one is in progress at
+   * Concatenate the pieces, over any number of turns, then call `Replica.onSnapshotGathered`. Only one is in progress at
    * a time. If `isForPeers` is set, take a view of the backend now, while it is at `index`.
    */
   | {
@@ -71,7 +71,7 @@ export type Effect =
   /** The peer snapshot at `index` will not be sent again. Transfers in progress continue. */
   | { readonly type: "dropSnapshot"; readonly index: number }
   /**
-   * Make the backend durable, write the snapshot file and the WAL mark, then call `Replica.snapshotSaved`. Only one is
+   * Make the backend durable, write the snapshot file and the WAL mark, then call `Replica.onSnapshotSaved`. Only one is
    * in progress at a time.
    */
   | { readonly type: "saveSnapshot"; readonly snapshot: Snapshot }
@@ -87,7 +87,7 @@ export type Effect =
   | { readonly type: "leader"; readonly leader: NodeId; readonly term: number; readonly isSelf: boolean }
   /** This member has published its name and client URLs and can serve clients. Emitted once. */
   | { readonly type: "published" }
-  /** Fetch these members' versions, then call `Replica.versionsSeen`. */
+  /** Fetch these members' versions, then call `Replica.onVersionsFetched`. */
   | { readonly type: "fetchVersions"; readonly members: readonly Member[] }
   | { readonly type: "clusterVersion"; readonly from: string | undefined; readonly to: string }
   /** This member must stop, because it is older than the cluster version. */
