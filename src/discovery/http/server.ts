@@ -197,7 +197,7 @@ export class HttpServer {
           }),
         hostOptional: true,
         hasSmallBodies: true,
-        refusal: (reason) => refusalInJson(reason, options.index()),
+        buildRejection: (reason) => refusalInJson(reason, options.index()),
         onRejected: (fields) => logger.debug("TLS handshake failed", fields),
         logger,
       });

@@ -48,7 +48,7 @@ export interface Serving {
   readonly endsEmptyBodies?: boolean;
   readonly budget?: SlowClientBudget;
   readonly preferHttp1?: boolean;
-  readonly refusal?: (reason: RefusalReason) => HttpRefusal;
+  readonly buildRejection?: (reason: RefusalReason) => HttpRefusal;
 }
 
 type ListenersConfig = Pick<

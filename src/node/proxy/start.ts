@@ -85,7 +85,7 @@ export async function startProxy(
     onHttp2: tunnels.take,
     // HTTP/1.1 requests fail over one by one, but an HTTP/2 connection stays with one member.
     preferHttp1: true,
-    refusal: refusalOf,
+    buildRejection: refusalOf,
   };
   try {
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);

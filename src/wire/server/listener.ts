@@ -89,7 +89,7 @@ export interface ListenerOptions extends ListenOptions {
   /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
   /** Builds the response to a request that never reaches the handler. The default is Go's response. */
-  readonly refusal?: (reason: RefusalReason) => HttpRefusal;
+  readonly buildRejection?: (reason: RefusalReason) => HttpRefusal;
   /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
   readonly logger: Logger;
@@ -140,7 +140,7 @@ export class Listener {
     this.#server = server;
     this.#connections = options.connections ?? new OpenConnections();
     this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-    this.#refusal = options.refusal ?? plainRefusal;
+    this.#refusal = options.buildRejection ?? plainRefusal;
     this.#parseHttp1 = takeConnectionHandler(server);
     this.#tls =
       tls &&
