@@ -6,7 +6,7 @@ import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { suggestion } from "#lib/suggestion.ts";
 import { DOCUMENTS, pageNameOf } from "#wire/web/documents.ts";
-import { outlineOf } from "#wire/web/outline.ts";
+import { CALLOUT_MARKER, outlineOf } from "#wire/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
 const HELP = `quorate docs: print a page of the documentation
@@ -16,6 +16,8 @@ Usage: quorate docs [PAGE [SECTION]]
 Without PAGE, the command lists the pages. SECTION is a heading in lower case, with dashes for spaces.
 For a browser, the service has the same pages at \`/docs/\`, and a node at \`/ui/docs/\`.
 `;
+
+const CALLOUT_START = new RegExp(`^> ${CALLOUT_MARKER.source}`);
 
 export const docs = defineCommand({
   flags: {},
@@ -29,7 +31,7 @@ export const docs = defineCommand({
 });
 
 /**
- * Returns a page's Markdown, without comments and with its links turned into commands.
+ * Returns a page's Markdown, without comments, with its links turned into commands, and with a plain title on each callout.
  * @throws UsageError for an unknown page or section.
  */
 export async function pageText(page: string, section?: string): Promise<string> {
@@ -63,6 +65,7 @@ export async function pageText(page: string, section?: string): Promise<string> 
 function withCommands(markdown: string, page: string): string {
   return markdown
     .replaceAll(/<!--.*?-->/gs, "")
+    .replace(CALLOUT_START, "> $1:\n")
     .replaceAll(
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {

@@ -20,9 +20,13 @@ test("the index has a command for every page", async () => {
   ).toEqual([]);
 });
 
-test("no page is printed with a test's comment or a relative link", async () => {
+test("a callout has a plain title instead of GitHub's marker", async () => {
+  expect(await pageText("troubleshoot/doctor", "start-over")).toMatch(/\n\n> WARNING:\n> \S/);
+});
+
+test("no page is printed with a test's comment, a callout's marker or a relative link", async () => {
   for (const page of DOCUMENTS.keys())
-    expect(await pageText(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:/);
+    expect(await pageText(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:|\[![A-Z]+\]/);
 });
 
 test.each([
