@@ -64,6 +64,7 @@ test.for([
   ["a guide", "discovery/tokens"],
   ["a guide with a picture and tables", "discovery/how-it-works"],
   ["a guide with warnings", "cluster/production"],
+  ["a guide with a note and a tip", "discovery/access"],
   ["a command's reference", "reference/serve"],
   ["a search with results", "search?q=token"],
   ["a search without results", "search?q=xyzzyxyzzy"],
