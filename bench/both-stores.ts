@@ -3,7 +3,10 @@ import type { Report, Row } from "./report.ts";
 import { progress, type Run } from "./run.ts";
 import { type Etcd, etcdVersion, startEtcd } from "./servers/etcd.ts";
 
-/** @param measure Gets the name of the folder in which its store keeps the data, and the etcd if there is one. */
+/**
+ * Runs `measure` once with each store, and reports the rows of both.
+ * @param measure Gets the name of the folder in which its store keeps the data, and the etcd if there is one.
+ */
 export async function withBothStores(
   run: Run,
   subject: string,

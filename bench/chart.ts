@@ -31,7 +31,7 @@ interface Bar {
 }
 
 /**
- * Has one bar for each other server of each comparison, whether quorate leads or not.
+ * Draws one bar for each competitor in each comparison, whether or not quorate is ahead.
  * @param conditions One line that says when and how the figures were measured.
  */
 export function chartOf(heading: string, conditions: string, comparisons: readonly Comparison[]): string {

@@ -4,7 +4,11 @@ import type { Better, Comparison } from "./report.ts";
 import { type Measured, sampleOf } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";
 
-/** @param rounds The rounds of each kind, quorate first. @param aim The target ratio over each other kind, if any. */
+/**
+ * Summarizes the rounds as a comparison with one line for each kind of node.
+ * @param rounds The rounds of each kind, quorate first.
+ * @param aim The target ratio over each other kind, if any.
+ */
 export function compare(
   title: string,
   unit: string,

@@ -9,7 +9,7 @@ export interface V2Response {
   readonly text: string;
 }
 
-/** One connection, so that the waiter and the writer never wait for each other in the client. */
+/** Each client has its own connection, so that a long poll never holds up another client's write. */
 export class KeepAliveClient {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
@@ -36,7 +36,10 @@ export class KeepAliveClient {
     return (await this.send("GET", `${serviceUrl}/new?size=${MEMBERS}`)).text;
   }
 
-  /** @param serviceUrl The front end to ask, if it is not the one in the discovery URL. */
+  /**
+   * Registers a member.
+   * @param serviceUrl The front end to send the request to, if it differs from the discovery URL's.
+   */
   register(discoveryUrl: string, member: number, serviceUrl = discoveryUrl): Promise<V2Response> {
     const peerUrl = `http://10.0.0.${10 + member}:2380`;
     const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();

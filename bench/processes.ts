@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 
-/** How long a server may take from its start to its first answer, even beside busy loops. */
+/** How long a server may take from its start to its first response, even while busy loops compete for the CPU. */
 const READY_TIMEOUT_MS = 90_000;
 const READY_POLL_MS = 20;
 /** How long a server may take to end on SIGTERM before it is killed. */
@@ -150,7 +150,7 @@ export class Processes {
   }
 }
 
-/** CPU seconds, user and system, that these processes have used so far (proc(5), fields 14 and 15). */
+/** Returns the user and system CPU seconds that these processes have used so far (proc(5), fields 14 and 15). */
 export function cpuSeconds(pids: readonly number[]): number {
   const ticks = pids.map((pid) => {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
@@ -161,7 +161,7 @@ export function cpuSeconds(pids: readonly number[]): number {
   return ticks.reduce((sum, value) => sum + value, 0) / TICKS_PER_SECOND;
 }
 
-/** A loopback port that is free for TCP and UDP at this moment. */
+/** Finds a loopback port that is currently free for both TCP and UDP. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const tcp = createServer().listen(0, "127.0.0.1");

@@ -27,7 +27,10 @@ export function medianOf(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? Number.NaN) + upper) / 2;
 }
 
-/** @param fraction 0..1, such as 0.99. */
+/**
+ * Returns a quantile of the values.
+ * @param fraction Between 0 and 1, such as 0.99.
+ */
 export function quantileOf(values: readonly number[], fraction: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? Number.NaN;

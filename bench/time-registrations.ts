@@ -3,7 +3,7 @@ import { KeepAliveClient, type V2Response, via } from "./keep-alive-client.ts";
 import { medianOf } from "./rounds.ts";
 import { MEMBERS } from "./zone.ts";
 
-/** Milliseconds from the start of a PUT to its answer, and to the answer of the poll. */
+/** Milliseconds from the start of a PUT to its response, and to the response of the long poll. */
 export interface Times {
   readonly put: number;
   readonly woken: number;

@@ -71,7 +71,7 @@ async function readBack(resolver: Resolver, service: string): Promise<Target[]> 
   return targets.toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
-/** @throws EnvironmentError if the server's answers for the first ten services differ from the zone. */
+/** Checks a DNS server against the zone. @throws EnvironmentError if its answers for the first ten services differ. */
 export async function checkAnswers(port: number, zone: PublishedZone, program: string): Promise<void> {
   const resolver = resolverOf(port);
   for (const { name, targets } of zone.services.slice(0, 10)) {
@@ -82,7 +82,7 @@ export async function checkAnswers(port: number, zone: PublishedZone, program: s
   }
 }
 
-/** The zone in master file format (RFC 1035 §5.1). */
+/** Formats the zone as a master file (RFC 1035 §5.1). */
 export function zoneFile({ origin, services }: PublishedZone): string {
   const records = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [

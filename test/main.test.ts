@@ -1,4 +1,7 @@
-/** The main job with real processes, and no program but quorate. The interop and system tiers repeat it with etcd and dig. */
+/**
+ * Tests the main use cases with real processes, and needs no program but quorate. The interop and system tiers repeat
+ * them with etcd and dig.
+ */
 import { Resolver } from "node:dns/promises";
 import { expect, test } from "vitest";
 import { QUORATE } from "./support/lab/binaries.ts";
@@ -10,7 +13,7 @@ import { freePort } from "./support/ports.ts";
 const NODE = { type: "found", value: { version: "quorate", etcd: QUORATE, command: ["node"] } } as const;
 const NAMES = ["m1", "m2", "m3"];
 
-/** @returns The response's body. @throws Error with the body if the request fails. */
+/** Sends a request, and returns the response's body. @throws Error with the body if the request fails. */
 async function send(url: string, init?: RequestInit): Promise<string> {
   const response = await fetch(url, init);
   const body = await response.text();

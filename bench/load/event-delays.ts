@@ -12,7 +12,10 @@ import type { GrpcConnection } from "./grpc-connection.ts";
 const POLL_MS = 10;
 const PATIENCE_MS = 60_000;
 
-/** @param writtenAt On the clock of `performance.now`. */
+/**
+ * Creates a value that begins with the time of its write.
+ * @param writtenAt A time on the clock of `performance.now`.
+ */
 export function timedValue(writtenAt: number, bytes: number): Uint8Array {
   const value = Buffer.alloc(bytes, "quorate");
   value.writeDoubleBE(writtenAt);

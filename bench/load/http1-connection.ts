@@ -70,7 +70,7 @@ export class Http1Connection {
   }
 }
 
-/** @returns undefined while the body is incomplete. */
+/** Decodes a response's body. Returns undefined while the body is incomplete. */
 function decodeBody(head: string, rest: string): string | undefined {
   const length = /\ncontent-length: (\d+)/i.exec(head)?.[1];
   if (length !== undefined) return rest.length < Number(length) ? undefined : rest;

@@ -80,7 +80,7 @@ export async function fillObjects({ url, objects, cacheFile }: KubernetesLoad): 
   return {};
 }
 
-/** Updates objects at a fixed rate, beside watches, paged lists and compactions. */
+/** Updates objects at a fixed rate, while watches, paged lists and compactions run concurrently. */
 export async function kubernetes({
   url,
   objects,
@@ -114,7 +114,10 @@ export async function kubernetes({
     writes.push(performance.now() - dueAt);
   };
   const end = performance.now() + seconds * 1000;
-  /** The next page waits for the last one. @param rangeOf The keys that are left at each page. */
+  /**
+   * Reads pages one after another.
+   * @param getPageRange Returns the range of keys that remain at a page.
+   */
   const list = async (rangeOf: (page: number) => Partial<rpc.RangeRequest>): Promise<void> => {
     for (let page = 0; performance.now() < end; page++) {
       const start = performance.now();

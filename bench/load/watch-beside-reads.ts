@@ -1,4 +1,7 @@
-/** One watcher beside clients that read everything in a loop. Source: etcd `tests/e2e/watch_test.go` TestWatchDelayForEvent. */
+/**
+ * Measures one watcher while other clients read everything in a loop. Source: etcd `tests/e2e/watch_test.go`
+ * TestWatchDelayForEvent.
+ */
 import { request } from "node:http";
 import { EnvironmentError } from "#lib/errors.ts";
 import { KV, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";

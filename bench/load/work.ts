@@ -91,7 +91,7 @@ class Meter {
     this.#until = performance.now();
   }
 
-  /** @returns false once the measurement is over. */
+  /** Records `count` responses. @returns false once the measurement is over. */
   answered(startedAt: number, now: number, count = 1): boolean {
     this.#answers += count;
     if (now >= this.#until) return false;
@@ -148,7 +148,10 @@ async function callRepeatedly(
   return meter.result;
 }
 
-/** All clients watch one key. Each put waits until the last client has seen the previous one, which is the latency. */
+/**
+ * All clients watch one key. Each put waits until every client has seen the previous put, and that wait is the reported
+ * latency.
+ */
 export async function watch(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const writer = await GrpcConnection.open(load.url);

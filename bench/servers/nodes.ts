@@ -21,8 +21,8 @@ export const QUORATE_NODE: NodeKind = {
 };
 
 /**
- * Returns the newest installed etcd that has the API, or undefined. The places are those of the interop tests.
- * etcd 3.6 removed the v2 API.
+ * Returns the newest installed etcd that has the API, or undefined. It searches the same locations as the interop
+ * tests. etcd 3.6 removed the v2 API.
  */
 export function newestEtcd(api: "v2" | "v3"): NodeKind | undefined {
   const programs = [
@@ -141,7 +141,10 @@ export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   throw new EnvironmentError("no_leader", `none of ${nodes.map(({ url }) => url).join(", ")} leads`);
 }
 
-/** @param field `RssAnon` leaves out the pages of files, which processes share (proc(5)). */
+/**
+ * Reads a process's resident memory.
+ * @param field `RssAnon` leaves out mapped files, whose pages are shared between processes (proc(5)).
+ */
 export function residentMebibytes(pid: number, field: "VmRSS" | "RssAnon" = "VmRSS"): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   const kibibytes = new RegExp(`^${field}:\\s*(\\d+) kB`, "m").exec(status)?.[1];

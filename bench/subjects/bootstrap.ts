@@ -16,7 +16,7 @@ import { startQuorate } from "../servers/quorate.ts";
 const AIMS = { sqlite: 4, etcd: 1.5 } as const;
 /** Each bootstrap has up to three connections, so this is about the 100 connections of the other subjects. */
 const CONCURRENCY = 32;
-/** A load generator that needs more of its core may be what limits the rate. */
+/** If the load generator uses more than this share of its core, it may be the bottleneck. */
 const LOAD_SHARE_MAX = 0.9;
 
 interface Contender {

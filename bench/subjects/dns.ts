@@ -11,7 +11,10 @@ import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { checkAnswers, publish, queries } from "../zone.ts";
 
-/** The target ratio over dnsmasq, for one cluster. dnsmasq is no yardstick for a large zone, which slows it down. */
+/**
+ * The target ratio over dnsmasq, for one cluster. There is no target for a large zone, because dnsmasq slows down with
+ * the zone's size.
+ */
 const AIM = 0.7;
 
 interface Contender {

@@ -106,7 +106,9 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
   };
 }
 
-/** Without this wait, the catch-up would include whatever each program has left of the last compaction. */
+/**
+ * Waits until the node is idle. Otherwise the catch-up time would include the remaining work of the last compaction.
+ */
 async function awaitIdle({ pid }: Node): Promise<void> {
   for (let second = 0; second < IDLE_WAIT_SECONDS_MAX; second++) {
     const before = cpuSeconds([pid]);
@@ -148,7 +150,10 @@ async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMe
   );
 }
 
-/** A real cluster is never silent, and a new member of etcd 3.7 may not start until an entry follows its snapshot. */
+/**
+ * Writes until aborted. A real cluster is never idle, and a new etcd 3.7 member may not start until an entry follows
+ * its snapshot.
+ */
 async function keepWriting({ url }: Node, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await post(url, "/v3/kv/put", { key: btoa("heartbeat") });

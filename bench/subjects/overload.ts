@@ -57,7 +57,7 @@ export async function measureOverload(run: Run): Promise<Report> {
   return { comparisons, tables, missing };
 }
 
-/** Every election advances the term. */
+/** Returns the highest Raft term. Every election advances the term, so its growth counts the elections. */
 async function termOf(nodes: readonly Node[]): Promise<number> {
   const statuses = await Promise.all(nodes.map(statusOf));
   return Math.max(...statuses.map(({ raftTerm }) => Number(raftTerm)));

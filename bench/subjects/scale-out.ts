@@ -32,7 +32,10 @@ const REGISTRATIONS_PER_SECOND = 90;
 const BOOTSTRAPS_PER_SECOND = 8;
 /** The bootstraps in progress for each front end at full load. */
 const CONCURRENT_BOOTSTRAPS = 32;
-/** The warm-up of each front end, for each second of `--seconds`. Few run at once, so that it makes many calls to etcd. */
+/**
+ * The number of warm-up bootstraps per front end, for each second of `--seconds`. Only a few run at once, so that the
+ * front end makes many calls to etcd.
+ */
 const WARM_UP_BOOTSTRAPS_PER_SECOND = 200;
 const WARM_UP_CONCURRENCY = 8;
 const MODEL_FRONT_ENDS = [1, 2, 3, 5, 10, 20];
@@ -44,7 +47,7 @@ type Work = () => Promise<number>;
 interface Setup {
   readonly name: string;
   readonly frontEnds: readonly Quorate[];
-  /** How many of them get requests. The others only follow the changes. */
+  /** The number of front ends that get requests. The others only follow the changes. */
   readonly busy: number;
   /** Does the part that is not measured. */
   readonly prepare: (run: Run, urls: readonly string[]) => Work | Promise<Work>;
@@ -129,7 +132,10 @@ function calculateCapacity([beside, spread]: readonly Cost[], leader: LeaderCost
   ];
 }
 
-/** V8 compiles after a number of calls, not after a time, and that would cost more CPU than the low rates do. */
+/**
+ * Sends a fixed number of bootstraps. V8 compiles a function after a number of calls, not after a time, and compiling
+ * during the measurement would cost more CPU than the low request rates do.
+ */
 async function warmUp(run: Run, { url }: Quorate): Promise<void> {
   let turn = 0;
   const repeat = async (): Promise<void> => {
@@ -192,7 +198,8 @@ async function compareCosts(run: Run, etcd: Etcd, unit: string, setups: readonly
       [`aim: at most ${COST_RATIO_MAX}`]: isReached ? "reached" : "not reached",
     };
   };
-  // Front ends that share a core delay each other, which makes their batches larger. The second row lacks that saving.
+  // Front ends that share a core delay each other, so their batches grow and each request gets cheaper. The second row
+  // estimates the cost without that effect.
   const rows = [
     toRow("three busy ones", spread.busyMicros, spread.etcdMicros),
     toRow("one busy and two idle ones", beside.busyMicros + 2 * beside.idleMicros, beside.etcdMicros),

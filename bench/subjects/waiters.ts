@@ -1,4 +1,7 @@
-/** Holds more and more waiting members at one process, measures a registration beside them, and then wakes them all. */
+/**
+ * Holds a growing number of waiting members at one process, measures a registration while they wait, and then wakes
+ * them all.
+ */
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";

@@ -7,7 +7,7 @@ import { codePoint } from "../support/code-point.ts";
 
 const readerOf = (text: string): JsonReader => new JsonReader(utf8Encode(text));
 
-/** The whole value, as JSON.parse gives it. */
+/** Reads a whole value, as JSON.parse would. */
 function read(json: JsonReader): unknown {
   switch (json.kind) {
     case "object": {
@@ -31,7 +31,7 @@ function read(json: JsonReader): unknown {
 }
 
 const value = fc.jsonValue({ maxDepth: 4, stringUnit: codePoint }).map((each) =>
-  // Whole numbers are all that is read.
+  // The reader supports only integers.
   JSON.stringify(each, (_, part: unknown) => (typeof part === "number" ? Math.trunc(part % 1e9) : part)),
 );
 

@@ -5,7 +5,10 @@
 import type { Operation } from "./history.ts";
 import { ABSENT, type Register, step } from "./register.ts";
 
-/** @param operations The operations on one key. */
+/**
+ * Whether any order of the operations is valid.
+ * @param operations The operations on one key.
+ */
 export function isPossible(operations: readonly Operation[], register: Register = ABSENT): boolean {
   if (operations.every(({ returned }) => returned === Infinity)) return true;
   return operations.some((operation) => {

@@ -36,7 +36,7 @@ const MODEL: Model<Register, Operation> = {
   keyOf: ({ file, floor }) => (file === undefined ? `${floor}` : `${floor} ${file.index} ${file.value}`),
 };
 
-/** Every key is absent at first. */
+/** Checks each key of a history, assuming that every key is absent at first. */
 export function checkHistory(history: readonly Operation[], stepsMax = STEPS_MAX): Verdict {
   const twice = duplicateIndex(history);
   if (twice !== undefined) return { type: "violation", text: twice };

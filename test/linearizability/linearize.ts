@@ -7,7 +7,7 @@ import { Remaining, type Timed } from "./remaining.ts";
 
 export interface Model<S, O extends Timed> {
   readonly initial: S;
-  /** @returns the state after the operation, or undefined if its outcome is impossible. */
+  /** Applies an operation. Returns the next state, or undefined if the operation's outcome is impossible. */
   step(state: S, operation: O): S | undefined;
   /** Returns a key that identifies the state. */
   keyOf(state: S): string;
@@ -38,7 +38,10 @@ interface Frame<S> {
   next: number;
 }
 
-/** @param stepsMax How many operations may be tried. */
+/**
+ * Searches for a valid order of the operations.
+ * @param stepsMax How many operations may be tried.
+ */
 export function linearize<S, O extends Timed>(
   model: Model<S, O>,
   operations: readonly O[],
@@ -94,7 +97,7 @@ class Tried {
   /** Bit sets of the indeterminate operations taken, keyed by the completed operations taken and the state. */
   readonly #indeterminate = new Map<string, bigint[]>();
 
-  /** @returns false if an earlier configuration covers this one. */
+  /** Records a configuration. Returns false if an earlier configuration covers it. */
   add<O extends Timed>(remaining: Remaining<O>, state: string): boolean {
     const key = `${remaining.key()} ${state}`;
     const { takenIndeterminate } = remaining;

@@ -16,7 +16,10 @@ interface InFlight {
   readonly isIndeterminate: boolean;
 }
 
-/** Clients take turns at random; between call and return each takes effect on one real register. */
+/**
+ * Generates a valid history. Clients take turns at random, and each call takes effect on a single register between its
+ * start and its return.
+ */
 export function makeHistory(
   choices: Choices,
   options: { readonly clients: number; readonly operations: number; readonly indeterminatePercent: number },

@@ -10,7 +10,11 @@ export class Recorder {
     return this.#history;
   }
 
-  /** @param act Makes the call. It returns undefined if the request was certainly never sent, which is not recorded. */
+  /**
+   * Makes a call and records it.
+   * @param act Makes the call. It returns undefined if the request was certainly never sent, and nothing is recorded
+   * then.
+   */
   async record(
     client: string,
     key: string,

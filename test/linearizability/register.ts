@@ -49,7 +49,7 @@ export type Outcome =
   /** The call timed out, or failed in a way that leaves its effect unknown. */
   | { readonly type: "unknown" };
 
-/** @returns the register after the call, or undefined if this outcome is impossible. */
+/** Applies a call. Returns the register afterwards, or undefined if this outcome is impossible. */
 export function step(register: Register, call: Call, outcome: Outcome): Register | undefined {
   switch (outcome.type) {
     case "read":
@@ -70,7 +70,7 @@ export function step(register: Register, call: Call, outcome: Outcome): Register
   }
 }
 
-/** @returns undefined if the call would have changed nothing. */
+/** Applies a call that succeeded at `index`. Returns undefined if the call would have changed nothing. */
 function changed(register: Register, call: Call, index: number): Register | undefined {
   const { file } = register;
   const floor = Math.max(register.floor, index);

@@ -4,7 +4,7 @@ import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { acceptingDomain } from "#node/accepting-domain.ts";
 
-/** A certificate for these names, as far as the check is concerned. */
+/** Fakes a certificate for these names, with only the field that the check reads. */
 const named = (...names: string[]): PeerCertificate =>
   ({ subjectaltname: names.join(" ") }) as PeerCertificate;
 const checkServerIdentity = (host: string, { subjectaltname = "" }: PeerCertificate): Error | undefined =>

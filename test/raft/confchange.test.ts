@@ -62,7 +62,7 @@ function outcomeOf(run: () => ConfChangeResult): ConfChangeResult | string {
   }
 }
 
-/** Every set of members that could decide alone in `config`. */
+/** Lists every set of members that is a quorum in `config`. */
 function quorumsOf(config: ConfState): bigint[][] {
   const sets = Array.from({ length: 2 ** IDS.length }, (_, bits) =>
     IDS.filter((_id, i) => (bits & (1 << i)) !== 0),
@@ -221,7 +221,7 @@ describe("applying a configuration change", () => {
 });
 
 describe("restoring a stored configuration", () => {
-  /** How the reference restores: the changes that lead from an empty group to the configuration. */
+  /** Restores a configuration as etcd does, by replaying the changes that lead to it from an empty group. */
   function replayed(stored: ConfState): ConfState {
     const list = (type: ConfChangeType, ids: readonly bigint[]): ConfChangeSingle[] =>
       ids.map((nodeId) => ({ type, nodeId }));
@@ -239,7 +239,7 @@ describe("restoring a stored configuration", () => {
   }
 
   const someIds = fc.shuffledSubarray([...IDS, 0n]);
-  /** Lists without much sense, some of them a configuration; now and then an id is in a list twice. */
+  /** Arbitrary lists of IDs, only some of which form a valid configuration. A list occasionally has a duplicate. */
   const anyState: fc.Arbitrary<ConfState> = fc.record({
     voters: fc.oneof(someIds, fc.constant([1n, 2n, 2n])),
     votersOutgoing: fc.oneof(fc.constant([]), someIds),

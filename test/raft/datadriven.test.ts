@@ -49,7 +49,7 @@ describe("the script parser", () => {
     expect(() => parseScript("a.txt", "cmd\n----\n----\nout\n----\n")).toThrow("is not closed");
   });
 
-  test("valueOf returns a single value or undefined, and rejects a list", () => {
+  test("getArgValue returns a single value or undefined, and rejects a list", () => {
     expect(valueOf(directiveOf("cmd a=1"), "a")).toBe("1");
     expect(valueOf(directiveOf("cmd"), "a")).toBeUndefined();
     expect(() => valueOf(directiveOf("cmd a=(1,2)"), "a")).toThrow("a takes one value");

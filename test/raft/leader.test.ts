@@ -10,7 +10,7 @@ const add = (nodeId: bigint): ConfChangeSingle => ({ type: "addNode", nodeId });
 const addLearner = (nodeId: bigint): ConfChangeSingle => ({ type: "addLearnerNode", nodeId });
 const remove = (nodeId: bigint): ConfChangeSingle => ({ type: "removeNode", nodeId });
 
-/** 1 leads `voters` out of `ids`. */
+/** Creates a group of `ids` with these voters, in which member 1 is the leader. */
 function makeGroup(ids: readonly bigint[], voters: readonly bigint[], overrides = {}): Group {
   const group = new Group(ids, { voters }, overrides);
   group.elect(1n);

@@ -7,7 +7,10 @@ import { COMPACTED, UNAVAILABLE } from "#raft/storage.ts";
 import { entriesOf } from "./support/members.ts";
 import { SILENT } from "./support/silent-logger.ts";
 
-/** Entries with these terms from index 1 on: the first `stored` of them are stored, the first `compacted` gone. */
+/**
+ * Builds a log whose entries have these terms, from index 1 on. The first `stored` entries are stable, and the first
+ * `compacted` are compacted.
+ */
 function logOf(terms: readonly number[], stored = terms.length, compacted = 0): RaftLog {
   const storage = new MemoryStorage();
   const entries = entriesOf(...terms);

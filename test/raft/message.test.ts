@@ -10,7 +10,7 @@ import {
 } from "#raft/message.ts";
 
 describe("entry sizes match etcd's encoding (raftpb.Entry.Size)", () => {
-  // Type, term and index are always written, one byte of tag each; data where there is any.
+  // Type, term and index are always written, each with a one-byte tag. Data is only written if there is any.
   test.each([
     { entry: { term: 0, index: 0, data: 0 }, bytes: 6 },
     { entry: { term: 1, index: 127, data: 0 }, bytes: 6 },

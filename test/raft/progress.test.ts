@@ -3,7 +3,7 @@ import { InvariantError } from "#lib/errors.ts";
 import { Inflights } from "#raft/inflights.ts";
 import { Progress } from "#raft/progress.ts";
 
-/** A member with `match` and `next`, heard of recently. */
+/** Creates the progress of a recently active member with this `match` and `next`. */
 function member(match: number, next: number, window = 256): Progress {
   const progress = new Progress(2n, next, false, new Inflights(window, 0));
   progress.match = match;
@@ -114,7 +114,7 @@ describe("the commit index sent to a follower", () => {
     expect(progress.canBumpCommit(0)).toBe(false);
     expect(progress.canBumpCommit(4)).toBe(true);
     progress.sentCommitIndex(5);
-    // The member knows that all it has been sent is committed: a larger index tells it nothing.
+    // The member already knows that everything it was sent is committed, so a higher commit index would not help it.
     expect(progress.canBumpCommit(9)).toBe(false);
     progress.becomeReplicate();
     progress.sentEntries(3, 3);

@@ -25,7 +25,7 @@ function committedByCount(of: readonly number[], acked: readonly (number | undef
   return 0;
 }
 
-/** Every way in which the missing votes could still come in, counted. */
+/** Computes the possible results by trying every way in which the missing votes could be cast. */
 function outcomesByCount(
   halves: readonly (readonly number[])[],
   cast: readonly (boolean | undefined)[],
@@ -92,7 +92,7 @@ describe("quorum properties", () => {
     );
   });
 
-  // §5.4.1: what is committed is on a majority, and every majority that elects a leader meets it.
+  // §5.4.1: a committed entry is on a majority, which intersects every majority that elects a leader.
   test("the commit index never decreases while acknowledged indexes only grow", () => {
     fc.assert(
       fc.property(voters, indexes, voters, (of, acked, heard) => {

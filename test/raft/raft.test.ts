@@ -5,7 +5,7 @@ import { configOf, FIVE, Member, storageOf, THREE } from "./support/members.ts";
 
 const { app, appResp, heartbeat, heartbeatResp, vote, voteResp } = MessageType;
 
-/** 1 in each role, in term 1. */
+/** Factories for member 1 in each role, in term 1. */
 const IN_ROLE = {
   follower: (): Member => {
     const member = new Member(1n);

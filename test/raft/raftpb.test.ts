@@ -27,7 +27,7 @@ import {
 } from "#raft/raftpb.ts";
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
-/** Hex with blanks between its parts. */
+/** Removes the spaces that separate the parts of a hex string. */
 const plain = (text: string): string => text.replaceAll(" ", "");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
@@ -80,7 +80,7 @@ describe("encoding matches etcd's bytes", () => {
     expect(hex(encodeEntry({ ...empty, type: EntryType.confChange, data: bytes("0102") }))).toBe(
       "08011002180222020102",
     );
-    // Go tells no bytes from none at all; the log does not.
+    // Go distinguishes empty data from nil data, but our log does not.
     expect(decodeEntry(bytes("0800 1002 1802 2200"))).toEqual(empty);
   });
 

@@ -79,7 +79,7 @@ describe("thesis, 3.8 and 10.2.1: durability and message order", () => {
 });
 
 describe("asynchronous storage writes", () => {
-  /** Follows 1 with the append thread standing still. */
+  /** Creates a follower of member 1 whose append thread does not run. */
   function makeFollower(): {
     node: RawNode;
     work: () => Message[];

@@ -6,7 +6,7 @@ import { bytes, FIVE, Group, Member, THREE, text } from "./support/members.ts";
 
 const { appResp, heartbeat, heartbeatResp, readIndex, readIndexResp } = MessageType;
 
-/** Leads term 1 and has committed its first entry. */
+/** Creates a leader of term 1 that has committed its first entry. */
 function makeLeader(...voters: readonly bigint[]): Member {
   const leader = new Member(1n, { voters });
   leader.elect(2n, 3n);

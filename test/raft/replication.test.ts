@@ -5,7 +5,10 @@ import { bytes, entriesOf, FIVE, Group, Member, THREE, text } from "./support/me
 
 const { app, appResp, heartbeat, heartbeatResp, snap } = MessageType;
 
-/** 1, elected by 2 in term 1, with its first entry stored and nothing acknowledged by others. */
+/**
+ * Creates member 1 as the leader of term 1, elected by member 2. Its first entry is stored, but no follower has
+ * acknowledged it.
+ */
 function makeLeader(
   ...args: ConstructorParameters<typeof Member> extends [bigint, ...infer Rest] ? Rest : never
 ): Member {
@@ -43,7 +46,7 @@ describe("paper, 5.3: log replication", () => {
     expect(leader.work()).toMatchObject([
       { type: app, to: 2n, index: 1, entries: [], commit: 1 },
       { type: app, to: 3n, index: 1, entries: [], commit: 1 },
-      // 4 and 5 have not answered the first append yet: nothing more before they do.
+      // Members 4 and 5 have not responded to the first append yet, so they get nothing more until they do.
     ]);
     expect(leader.applied.map(({ index }) => index)).toEqual([1]);
   });
@@ -136,7 +139,7 @@ describe("paper, 5.3: log replication", () => {
     });
     group.members.set(1n, new Member(1n, { terms: leader, ...at(7) }));
     group.members.set(2n, new Member(2n, { terms, ...at(7) }));
-    // 3 is a voter that has nothing; its vote makes the leader.
+    // Member 3 is a voter with an empty log, and its vote elects the leader.
     group.members.set(3n, new Member(3n, at(7)));
     group.elect(1n);
     expect(group.get(2n).log()).toEqual([...leader, 8].map((term, i) => `${term}/${i + 1}`));
@@ -251,7 +254,7 @@ describe("flow control (thesis, 10.2.2)", () => {
 });
 
 describe("paper, section 7: snapshots", () => {
-  /** Leads with entries up to 5 compacted; 3 has just been heard of, and needs them. */
+  /** Creates a leader whose entries up to 5 are compacted. Member 3 was recently active, and needs those entries. */
   function makeCompacted(): Member {
     const leader = new Member(1n, {
       terms: [1, 1, 1, 1, 1, 1],

@@ -256,7 +256,7 @@ test("extending a token is stored, and also applies to a long poll in progress",
   ]);
 });
 
-test("the admin API rejects bad parameters with 400, and never answers 5xx", async () => {
+test("the admin API rejects bad parameters with 400, and never with a 5xx", async () => {
   const { create, status } = await open();
   const { path } = await create();
   for (const query of ["lable=a", "state=x", "limit=501", "cursor=!", "label=a&label=b"])

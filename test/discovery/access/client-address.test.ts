@@ -18,7 +18,7 @@ function addressOf(trusted: readonly string[], socket: string, forwardedFor?: st
 const PROXIES = ["10.9.0.0/16", "2001:db8:9::/48", "192.0.2.7"];
 
 test.each([
-  // Nobody is trusted: the header is only a claim.
+  // No proxy is trusted, so the header is ignored.
   [[], "10.9.0.1", "1.2.3.4", "10.9.0.1"],
   [PROXIES, "10.8.0.1", "1.2.3.4", "10.8.0.1"],
   [PROXIES, "10.9.0.1", undefined, "10.9.0.1"],

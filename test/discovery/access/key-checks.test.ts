@@ -30,7 +30,7 @@ function open(options: AccessOptions = { adminKeyFile: writeKeys(`ops ${ADMIN}`)
   return new Access(options, silentLogger, { keyRefused: () => undefined });
 }
 
-/** @returns "ok", or the code of the rejection. */
+/** Tries to change a token with this key. Returns "ok", or the code of the rejection. */
 function tryToChange(access: Access, cluster: Cluster, key?: string): string {
   try {
     access.owner({ from, key }, cluster).authorize?.(cluster);
@@ -118,12 +118,12 @@ test("a key file may have 1000 keys, with any white space and comments", () => {
   );
 });
 
-test("a name has only its own keys, so one admin cannot sign a session in another's name", () => {
+test("each key belongs to one name, so an admin cannot sign a session in another admin's name", () => {
   const keys = new KeyFile(writeKeys(`a ${ADMIN}\nb ${OWNER}`), silentLogger);
   expect([keys.digestsOf("a"), keys.digestsOf("c")]).toEqual([[digestOf(ADMIN)], []]);
 });
 
-test("the log learns which admin changes a token, and which address has sent a wrong key", () => {
+test("the log records which admin changed a token, and which address sent a wrong key", () => {
   const rejected: unknown[] = [];
   const events = { keyRefused: (caller: unknown) => void rejected.push(caller) };
   const access = new Access({ adminKeyFile: writeKeys(`ops ${ADMIN}`) }, silentLogger, events);

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 
-test("a poll that ends twice frees only its own place", () => {
+test("a poll that ends twice frees only its own slot", () => {
   const onLimit = vi.fn<(client: string) => void>();
   const polls = new OpenPolls(2, onLimit);
   const add = () => polls.add("10.0.0.1", () => undefined);

@@ -1,4 +1,4 @@
-/** A client with a long random key keeps working, whatever strangers at its own address do. */
+/** A client with a long random key keeps working, whatever other clients at the same address do. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -42,7 +42,7 @@ test("stray Authorization headers at an open /new do not delay any key at the ad
 });
 
 test.for(["adminKeyFile", "newKeyFile"] as const)(
-  "strangers do not use up the rate of a strong key in the %s, which has the same limit",
+  "anonymous clients do not use up the rate of a strong key in the %s, which has the same limit",
   async (file) => {
     const { sendKey } = await open(file, 1);
     await sendKey("/new", "wrong");

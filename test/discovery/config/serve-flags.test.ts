@@ -1,4 +1,4 @@
-/** The flags of `quorate serve`: defaults, spellings, and what is rejected with a sentence. */
+/** The flags of `quorate serve`: defaults, spellings and usage errors. */
 import { expect, test } from "vitest";
 import { readServeOptions, SERVE_FLAGS, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { UsageError } from "#lib/errors.ts";

@@ -4,7 +4,7 @@ import type { DnsAnswer } from "#discovery/dns/reply.ts";
 import { query } from "./zone-text.ts";
 
 const asked = (name: string, type = "A"): Buffer => query({ name, type });
-/** An answer whose wire is its question and padding. */
+/** Builds an answer whose wire format is just the question and some padding. */
 const answerTo = (message: Buffer, padding = 0): DnsAnswer => {
   const wire = Buffer.concat([
     Buffer.from(message.toString("latin1").toLowerCase(), "latin1"),

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { DnsFrameReader, frame } from "#discovery/dns/framing.ts";
 import { InvariantError } from "#lib/errors.ts";
 
-/** Everything there is to be read now. */
+/** Reads all the messages that are complete. */
 function drain(reader: DnsFrameReader): Buffer[] {
   const messages: Buffer[] = [];
   for (let message = reader.next(); message !== undefined; message = reader.next()) messages.push(message);

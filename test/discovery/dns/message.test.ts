@@ -10,7 +10,7 @@ import { query, replyText } from "./zone-text.ts";
 const header = { id: 7, flags: FLAG.QR | FLAG.AA, opcode: 0, rcode: 0 };
 
 const label = fc.stringMatching(/^[A-Za-z0-9_-]{1,12}$/);
-// Few different labels, so that names share suffixes and compression has work.
+// Use only a few distinct labels, so that names share suffixes and get compressed.
 const name = fc
   .array(fc.oneof(fc.constantFrom("a", "B", "example", "COM", "com"), label), { minLength: 1, maxLength: 5 })
   .map((labels) => labels.join("."));
@@ -66,7 +66,7 @@ const set: fc.Arbitrary<RRset> = fc.oneof(
   }),
 );
 
-/** Names differ in case only by what compression did, which is legal. */
+/** Lower-cases the names, because compression may legally change their case. */
 const lower = (value: unknown): unknown =>
   JSON.parse(
     JSON.stringify(value, (_key, part: unknown) => (typeof part === "string" ? part.toLowerCase() : part)),
@@ -96,7 +96,7 @@ describe("a written message", () => {
           data: dataOf(record),
         }));
         expect(lower(got)).toEqual(lower(expected));
-        // Targets are never pointers, so their case is kept whatever stood before.
+        // Targets are never compressed, so they keep their case whatever names came before.
         const targets = read.answers?.flatMap((record) =>
           record.type === "SRV" ? [record.data.target] : [],
         );

@@ -40,7 +40,7 @@ test.each([1, 3, 7, 30, 999])("a limit of %d per second allows exactly that burs
 test("a full table evicts networks, and each new network gets exactly one allowance", () => {
   const limiter = limiterOf(5, 4);
   for (let third = 0; third < 200; third++) expect(allowed(limiter, `192.0.${third}.1`, 20, 0)).toBe(5);
-  // The last one has its place still.
+  // The last network still has its slot in the table.
   expect(allowed(limiter, "192.0.199.1", 20, 0)).toBe(0);
 });
 

@@ -1,4 +1,4 @@
-/** The registry, asked over a real message port. */
+/** Queries the registry over a real message port. */
 
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";

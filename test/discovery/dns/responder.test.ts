@@ -28,7 +28,7 @@ function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscov
   return { discovery, responder };
 }
 
-/** A cluster of `size` members with addresses, complete. */
+/** Creates a complete cluster of `size` members with addresses. */
 function fill(discovery: FakeDiscovery, size: number, token = TOKEN): void {
   discovery.create(token, { size });
   for (let i = 0; i < size; i++) discovery.register(token, `infra${i}=http://10.0.${i >> 8}.${i & 255}:2380`);

@@ -29,13 +29,13 @@ async function serve(answer: TcpHandler, limits: Partial<typeof TCP_LIMITS> = {}
   return { tcp, errors, open };
 }
 
-/** Messages of at least a header's length that tell each other apart. */
+/** Builds distinguishable messages that are at least as long as a DNS header. */
 const numbered = (i: number, bytes = 16): Buffer => {
   const message = Buffer.alloc(bytes, i);
   message.writeUInt32BE(i, 0);
   return message;
 };
-/** Lets the sockets of this process work. */
+/** Yields to the event loop, so that pending socket I/O can run. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const echo: TcpHandler = (query) => query;
 

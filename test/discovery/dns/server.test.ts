@@ -1,4 +1,4 @@
-/** The whole DNS server over real sockets: what joins its parts. */
+/** The whole DNS server over real sockets, to test how its parts work together. */
 
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -201,7 +201,7 @@ describe("NOTIFY", () => {
     while (serials.size < 2) await once(secondary, "message");
     registry.create("e".repeat(32), { size: 3 });
     while (serials.get("discovery.internal") !== registry.index) await once(secondary, "message");
-    // Another zone has nothing of that cluster.
+    // The cluster has no records in the other zone, so that zone's serial is older.
     expect(serials.get("example.com")).toBeLessThan(registry.index);
   });
 });
@@ -279,7 +279,7 @@ test("the server keeps answering after random datagrams", async () => {
       sent++;
     }
     await client.send(valid);
-    // Only this ID is ours, but mutated queries may also get replies.
+    // Wait for the reply with our ID, because the mutated queries may also get replies.
     for (
       let answer = await client.next();
       answer.readUInt16BE(0) !== 0xbeef || rcodeOf(answer) !== 0 || addressesIn(answer)[0] !== "10.0.1.10";

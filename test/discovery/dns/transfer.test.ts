@@ -1,4 +1,7 @@
-/** AXFR and IXFR: who gets them, what is in them, and that they are one moment (RFC 5936, RFC 1995). */
+/**
+ * AXFR and IXFR: who may request a transfer, what it contains, and that it is a consistent snapshot (RFC 5936, RFC
+ * 1995).
+ */
 import dnsPacket, { type Answer } from "dns-packet";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -34,7 +37,7 @@ function primary(registry = new FakeDiscovery(), allowedDomains = ["example.com"
   return { registry, transfers, log };
 }
 
-/** All messages of an answer that must be a transfer. */
+/** Collects all messages of an answer, which must be a transfer. */
 async function messagesOf(answer: ReturnType<ZoneTransfers["answer"]>): Promise<Buffer[]> {
   if (answer === undefined || answer instanceof Uint8Array) throw new Error("this is not a transfer");
   const messages: Buffer[] = [];
@@ -42,7 +45,7 @@ async function messagesOf(answer: ReturnType<ZoneTransfers["answer"]>): Promise<
   return messages;
 }
 
-/** One message that is not a transfer. */
+/** Returns the single message of an answer, which must not be a transfer. */
 function messageOf(answer: ReturnType<ZoneTransfers["answer"]>): Buffer {
   if (!(answer instanceof Uint8Array)) throw new Error("this is not one message");
   return Buffer.from(answer);
@@ -122,7 +125,7 @@ test("a cluster with a hundred members is transferred completely", async () => {
   );
 });
 
-test("no tokens put anything in a transfer that a secondary would reject", async () => {
+test("a transfer never contains a record that a secondary would reject, whatever the tokens hold", async () => {
   const zone = "discovery.internal";
   const host = fc.constantFrom(
     "10.0.0.N",

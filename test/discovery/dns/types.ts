@@ -1,4 +1,4 @@
-/** Numbers of record types that tests ask for, also those quorate has no records of. */
+/** The numbers of the record types that tests query, including types that quorate never serves. */
 const NUMBERS: Readonly<Record<string, number>> = {
   A: 1,
   NS: 2,
@@ -18,7 +18,10 @@ const NUMBERS: Readonly<Record<string, number>> = {
   ANY: 255,
 };
 
-/** @param type A mnemonic, or `TYPE123`. */
+/**
+ * Returns the number of a record type.
+ * @param type A mnemonic, or `TYPE123`.
+ */
 export function typeNumber(type: string): number {
   return NUMBERS[type] ?? Number(type.replace(/^TYPE/, ""));
 }

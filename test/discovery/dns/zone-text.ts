@@ -1,4 +1,7 @@
-/** DNS messages as text: queries from a line of words, answers as zone-file text, read by dns-packet, not by us. */
+/**
+ * Builds DNS queries, and formats answers as zone-file text. Answers are decoded by dns-packet, independently of our
+ * own code.
+ */
 import dnsPacket from "dns-packet";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
@@ -12,7 +15,7 @@ export interface QueryShape {
   readonly id?: number;
   readonly class?: number;
   readonly opcode?: number;
-  /** RD, unless 0. */
+  /** The header flags. The default is RD. */
   readonly flags?: number;
   /** Each OPT record's UDP size, version, DO bit and options in hexadecimal. */
   readonly opts?: readonly {
@@ -23,7 +26,7 @@ export interface QueryShape {
   }[];
 }
 
-/** `a.b` as wire bytes; no escapes but `\DDD`. */
+/** Encodes a name such as `a.b`. The only escape that it supports is `\DDD`. */
 export function wireName(name: string): Buffer {
   const labels = name === "" || name === "." ? [] : name.replace(/\.$/, "").split(".");
   const parts = labels.map((label) => {
@@ -57,7 +60,7 @@ export function query(shape: QueryShape): Buffer {
 
 type Record = dnsPacket.Answer;
 
-/** One record as a zone file has it: `NAME TTL IN TYPE DATA`. */
+/** Formats a record as a line of a zone file: `NAME TTL IN TYPE DATA`. */
 function recordLine(record: Record): string {
   const name = `${record.name === "." ? "" : record.name}.`;
   switch (record.type) {
@@ -83,7 +86,7 @@ function recordLine(record: Record): string {
   }
 }
 
-/** A whole reply: status and flags, question, and what each section holds. */
+/** Formats a whole reply: its status, flags and question, and the records of each section. */
 export function replyText(reply: Uint8Array | undefined): string {
   if (reply === undefined) return "(no answer)";
   const buffer = Buffer.from(reply);
@@ -121,7 +124,7 @@ export function replyText(reply: Uint8Array | undefined): string {
   ].join("\n");
 }
 
-/** A set of ours in the same text. */
+/** Formats one of quorate's record sets as lines of a zone file. */
 export function setLines(set: RRset): string[] {
   return set.data.map((data) => recordLine({ name: set.name, type: set.type, ttl: set.ttl, data } as Record));
 }

@@ -8,7 +8,7 @@ import { connectionFrom, openHarness, refusal } from "./harness.ts";
 import { openClient } from "./http2-client.ts";
 import { openServer } from "./socket.ts";
 
-/** A connection of a client of its own, which all of 127.0.0.0/8 can be. */
+/** Connects from `localAddress`. Each address in 127.0.0.0/8 counts as a separate client. */
 function connectFrom(localAddress: string, port: number): Socket {
   const socket = connect({ port, host: "127.0.0.1", localAddress });
   socket.on("error", () => undefined);
@@ -18,7 +18,7 @@ function connectFrom(localAddress: string, port: number): Socket {
   return socket;
 }
 
-/** The first line of what is answered; undefined when the connection is closed instead. */
+/** Sends a request. Returns the first line of the response, or undefined if the server closes the connection. */
 async function ask(socket: Socket): Promise<string | undefined> {
   return new Promise((resolve) => {
     socket.once("data", (data) => resolve(data.toString().split("\r\n", 1)[0]));

@@ -69,7 +69,7 @@ async function open() {
   };
 }
 
-test("the status and the page show a cluster's health, and stop vouching for it when it falls silent", async () => {
+test("the status and the page show a cluster's health, but no longer as current once its reports stop", async () => {
   const { cluster, json, text, pass, clock } = await open();
   const { path, report } = cluster("prod");
   const page = () => text(path, { Accept: "text/html" });

@@ -1,4 +1,4 @@
-/** Tokens of the caller's own name below `/v2/keys`, as etcd's guides make them. */
+/** Custom tokens below `/v2/keys`, which the caller names and creates as etcd's guides describe. */
 import { expect, test } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";

@@ -1,6 +1,7 @@
 /**
- * etcd's v2 discovery client, played step by step as etcd 3.4 and 3.5 do it: the same requests in the same order, the
- * same reading of answers, the same outcomes. Steps are named S (size), D (directory), P (registration), W (wait).
+ * Simulates the v2 discovery client of etcd 3.4 and 3.5. It sends the same requests in the same order, interprets the
+ * responses in the same way and has the same outcomes. The steps are named S (size), D (directory), P (registration)
+ * and W (wait).
  */
 import { createHash } from "node:crypto";
 import { Agent, request as httpRequest, type IncomingHttpHeaders } from "node:http";
@@ -12,9 +13,9 @@ export interface EtcdMember {
   readonly discoveryUrl: string;
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** First pause before a retry; doubles each time up to 2^7 of it. etcd: 2 s. */
+  /** The first pause before a retry. It doubles with each retry, up to 128 times this value. etcd uses 2 s. */
   readonly backoffMs?: number;
-  /** Limit of one S, D or P. etcd: 5 s. */
+  /** The timeout of each S, D or P request. etcd uses 5 s. */
   readonly requestTimeoutMs?: number;
   /** The delay before each request, as on a slow network. */
   readonly latencyMs?: number;
@@ -26,16 +27,16 @@ export interface EtcdMember {
 }
 
 export type EtcdOutcome =
-  /** Goes on to start with this `--initial-cluster`. */
+  /** etcd would start with this `--initial-cluster`. */
   | {
       readonly type: "member";
       readonly id: string;
       readonly initialCluster: string;
       readonly clusterId: string;
     }
-  /** The cluster is full: what the default fallback makes of the node, with the members' values. */
+  /** The cluster is full, so by default etcd would become a proxy for these members. */
   | { readonly type: "proxy"; readonly id: string; readonly initialCluster: string }
-  /** etcd would exit with this. */
+  /** etcd would exit with this message. */
   | { readonly type: "exit"; readonly id: string; readonly message: string };
 
 /** etcd's `client.DefaultRequestTimeout`. */
@@ -62,7 +63,7 @@ interface State {
   readonly index: number;
 }
 
-/** Ends the process. */
+/** A failure that would make etcd exit. */
 class Exit extends Error {}
 class Full extends Error {
   readonly nodes: readonly Node[];
@@ -73,7 +74,7 @@ class Full extends Error {
     this.size = size;
   }
 }
-/** 5xx and broken connections: retried where etcd retries. */
+/** A 5xx response or a broken connection. It is retried in the steps where etcd retries. */
 class Unreachable extends Error {}
 
 /** First 8 bytes of SHA-1 over the sorted peer URLs and the discovery URL, in hex without leading zeros. */
@@ -152,7 +153,7 @@ class Client {
     this.#agent.destroy();
   }
 
-  /** S and D. @throws Full when the first `size` are others. */
+  /** Steps S and D. @throws Full if the first `size` members do not include this one. */
   async #check(self: string): Promise<State> {
     for (;;) {
       try {
@@ -171,7 +172,7 @@ class Client {
     }
   }
 
-  /** P and W1. */
+  /** Steps P and W1: registers, and waits for the event of that registration. */
   async #register(): Promise<void> {
     const { name, peerUrls } = this.#member;
     const value = peerUrls
@@ -193,7 +194,7 @@ class Client {
     await this.#wait(path, "recursive=false", index);
   }
 
-  /** W2, until `size` are known. */
+  /** Step W2: waits until `size` members are known. */
   async #waitForOthers(first: State): Promise<readonly Node[]> {
     let state = first;
     for (;;) {
@@ -214,7 +215,7 @@ class Client {
     }
   }
 
-  /** One event; an empty answer is asked again at once. */
+  /** Waits for one event, and polls again at once after an empty response. */
   async #wait(path: string, recursive: string, waitIndex: number): Promise<Node> {
     for (;;) {
       const answer = await this.#get(path, `${recursive}&wait=true&waitIndex=${waitIndex}`, undefined, true);
@@ -371,7 +372,7 @@ function lastSegment(key: string): string {
   return key.slice(key.lastIndexOf("/") + 1);
 }
 
-/** The first `size` values as one `--initial-cluster`. @throws Exit for a name or URL that two members have. */
+/** Joins the first `size` values into an `--initial-cluster`. @throws Exit if two members have the same name or URL. */
 function clusterString(nodes: readonly Node[], size: number): string {
   const values = nodes.slice(0, size).map(({ value }) => value);
   const pairs = values.flatMap((value) => value.split(",")).map((pair) => pair.split("=", 2));

@@ -1,4 +1,4 @@
-/** HTTP/2 frames by hand (RFC 9113 §4.1), for what no honest client sends. */
+/** Builds raw HTTP/2 frames (RFC 9113 §4.1), so that tests can send what no well-behaved client would. */
 
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 export const FRAME = { data: 0, headers: 1, rstStream: 3, settings: 4, ping: 6, goaway: 7 } as const;
@@ -18,7 +18,7 @@ export function frame(
   return Buffer.concat([header, payload]);
 }
 
-/** Header fields as literals that no table remembers (RFC 7541 §6.2.2); texts of up to 126 bytes. */
+/** Encodes header fields as literals without indexing (RFC 7541 §6.2.2). Names and values may have up to 126 bytes. */
 export function fields(values: Readonly<Record<string, string>>): Buffer {
   return Buffer.concat(
     Object.entries(values).flatMap(([name, value]) => [
@@ -46,7 +46,7 @@ export interface Frame {
   readonly payload: Buffer;
 }
 
-/** The whole frames at the start of what was received. */
+/** Parses the complete frames at the start of `received`. */
 export function framesOf(received: Buffer): readonly Frame[] {
   const frames: Frame[] = [];
   for (let at = 0; at + 9 <= received.length; ) {

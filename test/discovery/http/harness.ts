@@ -1,4 +1,4 @@
-/** The real service and the store under test behind the app, with time as the test says. */
+/** Runs the HTTP app over the real service and the store under test, with a clock that the test controls. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -42,7 +42,7 @@ export interface HarnessOptions {
   readonly domainOf?: (cluster: Cluster) => string | undefined;
   /** The optional services that only the console uses. */
   readonly console?: Partial<HttpServices>;
-  /** Stands in for parts of the service, to see what the HTTP side makes of them. */
+  /** Replaces parts of the service, to test how the HTTP layer handles their results. */
   readonly wrap?: (discovery: Discovery) => Discovery;
 }
 
@@ -149,7 +149,10 @@ export function form(values: Readonly<Record<string, string>>): URLSearchParams 
   return new URLSearchParams(values);
 }
 
-/** A connection from `address`, as much of one as the app looks at. @param to The server's end of it. */
+/**
+ * Fakes a connection from `address`, with only the fields that the app reads.
+ * @param to The server's own address.
+ */
 export function connectionFrom(
   address: string,
   headers: Readonly<Record<string, string>> = {},
@@ -188,7 +191,7 @@ export async function json(response: Response | Promise<Response>): Promise<V2An
   return (await (await response).json()) as V2Answer;
 }
 
-/** Status and errorCode, and what of the cause the test asks for. */
+/** Returns the status of an error response, with its `errorCode` and cause. */
 export async function refusal(
   response: Response | Promise<Response>,
 ): Promise<{ status: number; errorCode: number | undefined; cause: string }> {

@@ -1,4 +1,4 @@
-/** One HTTP/2 connection to the service, by node's own client. */
+/** An HTTP/2 connection to the service, with Node's own client. */
 import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
@@ -17,14 +17,17 @@ export interface Answer {
 
 export interface Client {
   readonly session: ClientHttp2Session;
-  /** Sends a request. @param body Omitted: none; null: one that is left open. */
+  /**
+   * Sends a request.
+   * @param body Omit it to send no body. Pass null to leave the request's stream open.
+   */
   readonly send: (
     method: string,
     path: string,
     body?: string | null,
     headers?: Record<string, string>,
   ) => Sent;
-  /** Sends a request and waits for its whole answer. */
+  /** Sends a request and waits for the whole response. */
   readonly ask: (...request: Parameters<Client["send"]>) => Promise<Answer>;
   readonly closed: Promise<void>;
 }
@@ -35,7 +38,7 @@ export interface Sent {
   readonly answer: Promise<Answer>;
 }
 
-/** Closed when the test ends. */
+/** Opens a connection, which is closed when the test ends. */
 export function openClient(url: string, options: SecureClientSessionOptions = {}): Client {
   const session = connect(url, options);
   onTestFinished(() => session.destroy());
@@ -77,7 +80,7 @@ export function openClient(url: string, options: SecureClientSessionOptions = {}
   return { session, send, ask: (...request) => send(...request).answer, closed };
 }
 
-/** A registration's body. */
+/** Encodes the form body of a registration. */
 export function valueOf(value: string): string {
   return `value=${encodeURIComponent(value)}`;
 }

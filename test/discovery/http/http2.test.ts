@@ -249,7 +249,7 @@ describe("the HTTP/2 server", () => {
       const { status, text } = await client.ask("PUT", `${path}/a1`, "x".repeat(200_000), headers);
       expect([status, text]).toEqual([413, expect.stringContaining('"errorCode":210')]);
     }
-    // Nobody reads this one: it must not use up what the connection may have in flight.
+    // The server never reads these bodies. They must not use up the connection's flow-control window.
     for (let n = 0; n < 4; n++) {
       expect((await client.ask("PATCH", path, "x".repeat(200_000))).status).toBe(405);
     }
@@ -295,7 +295,7 @@ describe("the HTTP/2 server", () => {
       "headers without end",
       Buffer.concat([openedWith, frame(FRAME.headers, 0, 1, fields({ ":method": "GET" }))]),
     ],
-    ["settings and pings without end", openedWith],
+    ["endless settings and pings", openedWith],
   ])("disconnects a client that sends %s", async (what, bytes) => {
     const { connect } = await openServer({}, { timeouts: { headersMs: 50, requestMs: 60_000, checkMs: 10 } });
     const wire = await connect();
@@ -329,7 +329,7 @@ describe("the HTTP/2 server", () => {
     vi.useRealTimers();
   });
 
-  /** The HTTP/2 side alone, with times of the test's choice. */
+  /** Starts only the HTTP/2 server, with the given timeouts. */
   async function bare(
     times: Partial<Http2Options>,
     prepare: (socket: Socket) => void = () => undefined,
@@ -528,7 +528,7 @@ function putFrames(stream: number, path: string): Buffer {
   ]);
 }
 
-/** Resolves when the server has read all that was sent: it answers a PING. */
+/** Sends a PING and waits for its acknowledgement, which shows that the server has read everything before it. */
 async function untilAcknowledged(wire: Wire): Promise<void> {
   // The payload must differ from that of the earlier PINGs on this connection.
   const payload = `read${String(wire.text().length).padStart(4, "0")}`;

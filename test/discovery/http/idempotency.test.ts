@@ -1,4 +1,4 @@
-/** `/new` with an `Idempotency-Key` creates one token, and never returns a URL that has ended. */
+/** `/new` with an `Idempotency-Key` creates one token, and never returns the URL of an expired or deleted token. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

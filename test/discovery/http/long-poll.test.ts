@@ -1,4 +1,7 @@
-/** `?wait=true`: history first, then early headers and one event; never a 5xx, never a broken promise. */
+/**
+ * Long polls (`?wait=true`). A past event is returned at once. Otherwise the headers are sent early and one event
+ * follows. A poll never gets a 5xx.
+ */
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
 import type { WaitRequest } from "#discovery/service/long-polls.ts";
@@ -147,7 +150,7 @@ test("a long poll below _config is rejected", async () => {
   }
 });
 
-/** The service with another `wait`. */
+/** Replaces the service's `wait` method. */
 function waiting(
   wait: (request: WaitRequest) => ReturnType<Discovery["wait"]>,
 ): (discovery: Discovery) => Discovery {

@@ -1,8 +1,8 @@
-/** `/new` answers with a token's URL, or with a plain sentence if the request is invalid. */
+/** `/new` responds with a token's URL, or with a plain-text error if the request is invalid. */
 import { expect, test } from "vitest";
 import { connectionFrom, json, openHarness } from "./harness.ts";
 
-test.each(["GET", "PUT", "POST"])("%s /new answers a URL as text without a newline", async (method) => {
+test.each(["GET", "PUT", "POST"])("%s /new returns a URL as text without a newline", async (method) => {
   const { app } = await openHarness();
   const response = await app.request("http://quorate.test:8087/new", { method });
   expect(response.status).toBe(200);
@@ -49,7 +49,7 @@ test.each([
   ["member=x", 'member is "x"; expected NAME=URL'],
   ["member==http://10.0.0.1:2380", "expected NAME=URL"],
   ["domain=a.test&domain=b.test", "domain is given 2 times"],
-])("/new?%s is rejected with a sentence", async (query, sentence) => {
+])("/new?%s is rejected with a plain-text error", async (query, sentence) => {
   const { app, discovery } = await openHarness();
   const response = await app.request(`/new?${query}`);
   expect(response.status).toBe(400);

@@ -1,4 +1,4 @@
-/** Health, metrics, version, robots, and what becomes of errors. */
+/** `/health`, `/metrics`, `/version` and `/robots.txt`, and how the service reports errors. */
 import { expect, test, vi } from "vitest";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
@@ -144,7 +144,7 @@ test("a full disk is not logged for every failed request", async () => {
   const { app, logged } = await openHarness({ wrap: but({ create: diskFull }) });
   for (let n = 0; n < 20; n++) expect((await app.request("/new")).status).toBe(503);
   const failures = logged.filter((line) => line.includes("a request failed"));
-  // At most one a second: a slow machine may need two for twenty.
+  // The failure is logged at most once a second, and on a slow machine twenty requests may take more than a second.
   expect(failures.length).toBeLessThan(10);
   expect(failures[0]).toContain('"code":"disk_full"');
 });

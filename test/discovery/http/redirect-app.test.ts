@@ -10,7 +10,7 @@ test("port 80 answers a pending challenge", async () => {
 test.each([
   ["/", 403],
   ["/.well-known/acme-challenge/", 404],
-])("port 80 does not pay an exception for each invalid escape below %s", async (folder, status) => {
+])("port 80 does not throw an exception for each invalid escape below %s", async (folder, status) => {
   const decoders = [vi.spyOn(globalThis, "decodeURI"), vi.spyOn(globalThis, "decodeURIComponent")];
   onTestFinished(() => void vi.restoreAllMocks());
   expect((await app.request(folder + "%ffa".repeat(100))).status).toBe(status);

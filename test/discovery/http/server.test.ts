@@ -261,7 +261,7 @@ test.each(["closed", "reset", "half-closed"])(
     const wire = await harness.connect();
     wire.write(registration(`${path}/a1`, M1));
     await slow.arrived;
-    // The server must have seen the end before it answers: that is the case in question.
+    // This test is about a server that sees the connection end before it responds, so wait for that.
     const seen = new Promise((resolve) => {
       for (const event of ["end", "close"]) harness.latestSocket().once(event, resolve);
     });
@@ -271,7 +271,7 @@ test.each(["closed", "reset", "half-closed"])(
     await seen;
     slow.release();
     await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
-    // So the member may come again, although the cluster is sealed.
+    // The response was lost, so the member may register again although the cluster is sealed.
     expect((await harness.put(`${path}/a1`, M1)).status).toBe(201);
   },
 );
@@ -418,7 +418,7 @@ test.each([
   ["nothing at all", ""],
   ["half a line", "GET /ver"],
   ["headers without end", "GET /version HTTP/1.1\r\nHost: q\r\n"],
-  ["a body without end", "POST /new HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nsize="],
+  ["a body that never ends", "POST /new HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nsize="],
 ])("a client that sends %s is disconnected after the timeout", async (_what, bytes) => {
   const harness = await openServer({}, { timeouts: { headersMs: 30, requestMs: 60, checkMs: 10 } });
   const wire = await harness.connect();

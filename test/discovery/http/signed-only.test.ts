@@ -1,4 +1,4 @@
-/** A stranger who has a signed token's URL tries every route of etcd's discovery protocols. */
+/** An attacker who has a signed token's URL tries every route of etcd's discovery protocols. */
 import { expect, test } from "vitest";
 import { registerV3 } from "#client/v3/protocol.ts";
 import { openDiscoveryRpc } from "#client/v3/rpc.ts";

@@ -1,4 +1,4 @@
-/** The real client signs, and a stranger or another service sends its messages again. */
+/** The real client signs messages, and an attacker or another service replays them. */
 import { expect, test } from "vitest";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { HttpClient } from "#wire/client/http-client.ts";
@@ -45,14 +45,14 @@ function send({ app }: Harness, origin: string, body: string | undefined): Promi
   return app.request(`${origin}/${KEY.token}?signed`, request, connectionFrom("10.0.0.1"));
 }
 
-/** Uses the Host header that the messages were signed for. @returns the statuses. */
+/** Sends the messages again, with the Host header that they were signed for. @returns the statuses. */
 async function replay(service: Harness, bodies: readonly string[]): Promise<number[]> {
   const statuses = [];
   for (const body of bodies) statuses.push((await send(service, A, body)).status);
   return statuses;
 }
 
-/** Two registries. Whatever happens in the second one happens a second later. */
+/** Opens two registries. The second one's clock is a second ahead. */
 async function openTwo(firstUrl?: string, secondUrl?: string) {
   const first = await openHarness(firstUrl === undefined ? {} : { publicUrl: firstUrl });
   const second = await openHarness(secondUrl === undefined ? {} : { publicUrl: secondUrl });
@@ -145,7 +145,7 @@ test("an announcement cannot be replayed after its withdrawal", async () => {
   }
 });
 
-test("withdrawals give way to new machines, but not to a replay", async () => {
+test("a withdrawn announcement makes room for a new machine, but not for a replayed message", async () => {
   const service = await openHarness();
   const { token, sent } = connect(service, A);
   await token.post(descriptor(service.clock.now));

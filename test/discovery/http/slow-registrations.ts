@@ -1,7 +1,7 @@
-/** A service whose registrations are answered when the test says so. */
+/** Wraps the service so that the test decides when a registration gets its response. */
 import type { Discovery } from "#discovery/service/service.ts";
 
-/** Holds registrations back until `release`, and notes which answers were lost. */
+/** Holds registrations back until `release` is called, and records which responses were lost. */
 export function slowRegistrations(): {
   readonly wrap: (discovery: Discovery) => Discovery;
   readonly release: () => void;

@@ -1,4 +1,4 @@
-/** The app on a real port, and a client that writes bytes and reads what comes back. */
+/** Serves the app on a real port, and provides a client that sends and receives raw bytes. */
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { onTestFinished } from "vitest";
@@ -62,7 +62,7 @@ export interface Wire {
   /** Everything received so far. */
   readonly text: () => string;
   readonly write: (text: string) => void;
-  /** Resolves with all received text as soon as it matches. Rejects when the connection closes before. */
+  /** Resolves with all received text as soon as it matches. Rejects if the connection closes first. */
   readonly until: (pattern: RegExp) => Promise<string>;
   /** Resolves with all received text when the server has closed the connection. */
   readonly closed: Promise<string>;
@@ -108,7 +108,7 @@ export async function openWire(port: number, tls?: ConnectionOptions): Promise<W
   };
 }
 
-/** A PUT of a member's value as etcd sends it. */
+/** Formats the PUT request with which etcd registers a member. */
 export function registration(path: string, value: string): string {
   const body = `value=${encodeURIComponent(value)}`;
   return `PUT ${path}?prevExist=false HTTP/1.1\r\nHost: q\r\nContent-Length: ${body.length}\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n${body}`;

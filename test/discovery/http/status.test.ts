@@ -1,4 +1,4 @@
-/** The state of a token in words and numbers. */
+/** A token's status as JSON (`?status`), and its DNS name (`?domain`). */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";

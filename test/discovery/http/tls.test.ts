@@ -1,4 +1,4 @@
-/** HTTPS: certificates that change under a running service, and clients that must show one. */
+/** HTTPS: reloading certificates while the service runs, and client certificate authentication. */
 import { copyFileSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
@@ -18,7 +18,7 @@ async function open(
   return { tls: await openServerTls({ files, trustedCaFile: files.trustedCaFile }, logger), lines };
 }
 
-/** The common name that a new connection is shown. */
+/** Opens a new connection, and returns the common name of the server's certificate. */
 async function shownName(harness: ServerHarness, authority: TestAuthority): Promise<string> {
   const wire = await harness.connect({ ca: readFileSync(authority.caFile) });
   const { CN } = (wire.socket as TLSSocket).getPeerCertificate().subject;
@@ -46,7 +46,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const harness = await openServer({}, { tls });
     const old = await harness.connect({ ca: readFileSync(authority.caFile) });
     expect(await shownName(harness, authority)).toBe("one");
-    // The key arrives after the certificate: in between the two do not fit, and nothing changes.
+    // The key is replaced after the certificate. In between, the two do not match, so the old pair stays in use.
     renameSync(two.certFile, one.certFile);
     expect(await shownName(harness, authority)).toBe("one");
     expect(await shownName(harness, authority)).toBe("one");

@@ -1,4 +1,4 @@
-/** `/TOKEN` and what is below it: etcd's v2 keys as its discovery client uses them, errors included. */
+/** `/TOKEN` and the paths below it: etcd's v2 keys API as its discovery client uses it, including errors. */
 import { expect, test } from "vitest";
 import { fetchHead } from "#discovery/http/head.ts";
 import { byStore } from "#test/support/test-store.ts";
@@ -60,13 +60,13 @@ test("slashes may be doubled everywhere, also in a registration", async () => {
   expect((await json(app.request(`${path}/%61b`))).node?.key).toBe(`${path}/ab`);
 });
 
-test("HEAD on a token answers like GET, and never waits", async () => {
+test("HEAD on a token responds like GET, and never waits", async () => {
   const { app, newToken } = await openHarness();
   const path = await newToken();
   for (const query of ["", "?wait=true&waitIndex=99"]) {
     const response = await fetchHead(app, new Request(`http://q${path}${query}`, { method: "HEAD" }));
     expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "2"]);
-    // The body is there for its length: node leaves it out.
+    // The app returns the body so that Content-Length is right. Node omits it from a HEAD response.
     expect((await json(response)).node?.key).toBe(path);
   }
   expect((await app.request(UNKNOWN, { method: "HEAD" })).status).toBe(404);

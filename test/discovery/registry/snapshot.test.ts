@@ -1,4 +1,4 @@
-/** A reader of many pages sees one moment, whatever is registered meanwhile. */
+/** A reader that fetches many pages sees a consistent snapshot, whatever is registered meanwhile. */
 import { expect, test } from "vitest";
 import { snapshotOf } from "#discovery/registry/snapshot.ts";
 import type { Cluster } from "#discovery/rules/cluster.ts";
@@ -6,7 +6,7 @@ import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const show = (cluster: Cluster): string => `${cluster.token}:${cluster.members.length}`;
 
-/** Reads all; before the cluster `at` is read, `change` happens. */
+/** Reads all clusters, and calls `change` just before the cluster `at` is read. */
 async function read(registry: FakeDiscovery, at: string, change: () => void): Promise<string[]> {
   let left = 1;
   registry.beforeEach = (next) => {

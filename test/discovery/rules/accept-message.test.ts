@@ -1,4 +1,7 @@
-/** What signed messages cost, and their edge cases. test/discovery/http/signed.test.ts follows them through the service. */
+/**
+ * The cost of signed messages, and their edge cases. test/discovery/http/signed.test.ts follows them through the
+ * service.
+ */
 import { expect, test } from "vitest";
 import type { Cluster } from "#discovery/rules/cluster.ts";
 import { type Outcome, type Rules, stateAt, type TokenState } from "#discovery/rules/cluster-rules.ts";
@@ -54,7 +57,7 @@ class SignedToken {
     return outcome;
   }
 
-  /** @returns the code of the rejection. */
+  /** Sends a message that must be rejected, and returns the error code. */
   reject(unsigned: Unsigned): string {
     return refusalOf(() => this.send(unsigned)).code;
   }

@@ -1,4 +1,4 @@
-/** The rules against a slow and obvious model, on random requests. */
+/** Compares the rules with a simple reference model, on random requests. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Cluster, isSealed, type MemberId, votersOf } from "#discovery/rules/cluster.ts";
@@ -18,7 +18,7 @@ interface Node {
   answered: boolean;
 }
 
-/** A token as one would keep it on paper. */
+/** The simplest possible model of a token. */
 class Model {
   readonly size: number;
   nodes: Node[] = [];
@@ -162,8 +162,8 @@ test("the rules agree with the model on any sequence of requests", () => {
 });
 
 /**
- * A client as etcd's: reads, then waits from the index of its read, then from after each event it got; starts over
- * when it is cut off. It counts every event as one more peer.
+ * The client behaves like etcd's. It reads the token, waits from the index of that read, and then from the index after
+ * each event. It starts over when it is cut off, and counts every event as one more peer.
  */
 test("a client that reads and then long-polls ends up with exactly the current members", () => {
   fc.assert(

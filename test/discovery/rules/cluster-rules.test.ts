@@ -1,4 +1,4 @@
-/** One test for each sentence of docs/reference/protocol.md that is a rule. */
+/** One test for each rule in docs/reference/protocol.md. */
 import { describe, expect, test } from "vitest";
 import { type Cluster, isSealed, type MemberId, type Token } from "#discovery/rules/cluster.ts";
 import {
@@ -417,7 +417,7 @@ describe("a new registration", () => {
 });
 
 describe("deleting a member", () => {
-  test("before the token is complete frees its place", () => {
+  test("before the token is complete frees its slot", () => {
     const cluster = registered(newCluster(3), request(1), request(2));
     const { cluster: after, member } = removeMember(cluster, idOf(1), { now: NOW, nextIndex: 5 });
     expect(member.name).toBe("m1");

@@ -7,7 +7,8 @@ import { tokenHash } from "#discovery/rules/token-hash.ts";
 const minted = "0123456789abcdef0123456789abcdef";
 
 describe("DNS labels of tokens", () => {
-  // Computed with another program. A change would rename running clusters.
+  // The expected labels were computed independently. They must never change, because running clusters use them as DNS
+  // names.
   test.each([
     [minted, "dnsb165824c354457a6ff432dc720974fbd"],
     [`${minted}01234567`, "dnsc6358aa8672001be3794a143248b8541"],

@@ -1,4 +1,7 @@
-/** `NAME=URL[,NAME=URL…]` as etcd reads it (pkg/types/urls.go, urlsmap.go), with a sentence for what is wrong. */
+/**
+ * Parsing `NAME=URL[,NAME=URL…]` as etcd does (pkg/types/urls.go, urlsmap.go), with a readable reason for invalid
+ * values.
+ */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
@@ -145,7 +148,7 @@ test("any text is either rejected with a reason, or parsed into pieces that repr
     webUrl,
     fc.constantFrom("m", "=", ",", "http://", "https://", "10.0.0.1", "[::1]", ":2380", "a.b", "%25", "/"),
   );
-  /** The value again, from what was understood of it; or the code of the refusal. */
+  /** Parses a value and formats it again. Returns the error code if the value is rejected. */
   const readBack = (value: string): string => {
     try {
       const { name, peerUrls } = parseMemberValue(value);

@@ -3,7 +3,7 @@ import { answerFromHistory } from "#discovery/rules/poll-answer.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import { idOf, NOW, newCluster, registered, request } from "../support/make.ts";
 
-// Token 2, members at 3, 4, 5.
+// The token is created at index 2, and its members register at 3, 4 and 5.
 const three = registered(newCluster(5), request(1), request(2), request(3));
 
 describe("a long poll answered from history", () => {
@@ -34,7 +34,7 @@ describe("a long poll answered from history", () => {
 });
 
 describe("after a member is deleted, a long poll", () => {
-  // The member of index 4 goes at 6; another comes at 7.
+  // The member with index 4 is deleted at index 6, and another one registers at 7.
   const { cluster: after } = removeMember(three, idOf(2), { now: NOW, nextIndex: 6 });
   const later = registered(after, request(4));
 

@@ -26,7 +26,7 @@ test.for([
   ["an outage", []],
   ["a full disk", [{ level: "warn" }]],
   ["a bug", [{ level: "error" }]],
-] as const)("a collection that fails through %s logs %j", async ([cause, logged]) => {
+] as const)("a collection that fails because of %s logs %j", async ([cause, logged]) => {
   const { lines, logger } = openLog();
   const registry = { housekeep: () => Promise.reject(ERRORS[cause]) };
   await new ExpiryCollector({
@@ -57,7 +57,7 @@ test("a collection logs how many tokens and tombstones it has deleted", async ()
 test.for([
   ["an outage", []],
   ["a full disk", [{ code: "registry_full" }]],
-] as const)("two requests that fail through %s within a second log %j", ([cause, logged]) => {
+] as const)("two requests that fail because of %s within a second log %j", ([cause, logged]) => {
   stopClock();
   const { lines, logger } = openLog();
   for (const request of ["first", "second"]) logFailure(logger, request, ERRORS[cause]);

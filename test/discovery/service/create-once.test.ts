@@ -1,4 +1,4 @@
-/** An idempotency key across restarts, front ends and the end of its token. */
+/** Idempotency keys across restarts and front ends, and after their token has expired or been deleted. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { idempotencyOf } from "#discovery/rules/idempotency.ts";

@@ -1,4 +1,4 @@
-/** Strangers fill a real registry, and eviction or the operator makes room again. */
+/** Attackers fill a real registry, and eviction or the operator makes room again. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -58,7 +58,8 @@ test("eviction frees room from the heaviest networks, and keeps protected tokens
   await discovery.register(request(1, { token: booting.token }));
   const key = new TokenKey();
   await send(key, report(NOW, 1), heavy);
-  // A stranger's proxies make this token larger than an ordinary network, but do not count against its creator.
+  // An attacker's proxies make this token larger than an ordinary network's usage, but they are not charged to its
+  // creator.
   const burdened = await create(HONEST, 1);
   await discovery.register(request(1, { token: burdened.token }));
   for (let n = 2; n < 7; n++)

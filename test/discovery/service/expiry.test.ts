@@ -13,7 +13,7 @@ import { HeldStore } from "../support/held-store.ts";
 import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "../support/make.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
-/** A service that collects as often as timers allow. */
+/** Starts a service that collects expired tokens as often as timers allow. */
 async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock: { now: number } }> {
   const store = new HeldStore();
   const clock = { now: NOW };

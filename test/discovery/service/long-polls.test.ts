@@ -54,7 +54,7 @@ test("after missed changes, a long poll stays open if its token is unchanged, an
   expect(await outcome).toEqual({ type: "quiet" });
 });
 
-test("a long poll ignores late news of a change that its own read has included", async () => {
+test("a long poll ignores a late notification of a change that its own read already included", async () => {
   const { outcome, notify } = await openPoll();
   notify?.({ token: TOKEN, before: EMPTY, after: undefined }, 2);
   notify?.({ token: TOKEN, before: EMPTY, after: JOINED }, 3);

@@ -304,7 +304,7 @@ describe("a disk failure", () => {
     store.failure = diskFull;
     for (let n = 0; n < 20; n++) await Promise.allSettled([create(discovery)]);
     const failures = lines.filter((line) => line.includes("a batch of changes could not be stored"));
-    // At most one a second: a slow machine may need two for twenty.
+    // The failure is logged at most once a second, and on a slow machine twenty batches may take more than a second.
     expect(failures.length).toBeLessThan(10);
     expect(failures[0]).toContain("the disk is full");
   });
@@ -333,7 +333,7 @@ describe("a disk failure", () => {
     store.release();
     expect((await outcomes).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
     store.failure = undefined;
-    // Nobody is in the cluster: the second one is its member now, not a proxy of a member that never was.
+    // The lost registration left the cluster empty, so the second node must become its member and not a proxy.
     expect(await joinAs(discovery, token, 2)).toMatchObject({ created: true, rank: 0, role: "member" });
   });
 
@@ -702,7 +702,7 @@ describe("closing the service", () => {
   });
 });
 
-test("a change that the store rejects takes only its token's later changes with it", async ({ skip }) => {
+test("a change that the store rejects fails only the later changes of the same token", async ({ skip }) => {
   skip(STORE !== "sqlite", SQLITE_BATCHES);
   const first = await setUp();
   const a = (await create(first.discovery)).token;
@@ -746,7 +746,7 @@ test("walking all clusters yields to other requests between pages", async () => 
 });
 
 test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1), descriptor(NOW)])(
-  "a stranger's $purpose changes no token, even if it gets past the verification",
+  "an attacker's $purpose changes no token, even if it gets past the verification",
   async (unsigned) => {
     const { discovery } = await setUp();
     const from = "10.0.0.1";

@@ -46,7 +46,7 @@ class FakeUsage extends Usage {
 function open(options: StorageOptions = {}) {
   const usage = new FakeUsage();
   const limit = new StorageLimit(usage, options);
-  /** @returns "ok", or the code of the rejection. */
+  /** Charges a change. Returns "ok", or the code of the rejection. */
   const charge = (before?: Cluster, after = CLUSTER, cost?: Cost, from = FROM): string => {
     const bill = limit.billFor(from);
     try {
@@ -212,7 +212,7 @@ test("a token above 1 MiB takes only changes that cost nobody anything", () => {
   expect(charge(CLUSTER, large)).toBe("too_many_members");
   usage.keepsHistory = true;
   expect(charge(large, registered(large, request(1)), { isPrepaid: true })).toBe("ok");
-  // The member does not pay for rewriting a stranger's data.
+  // The member is not charged for rewriting data that another client added.
   expect(usage.written).toEqual([[FROM, PRICE]]);
 });
 

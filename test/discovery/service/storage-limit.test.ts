@@ -127,12 +127,12 @@ test("in a full registry, existing tokens complete, report, announce and can be 
   await send(discovery, key, { purpose: "deletion", time: clock.now });
 });
 
-test("a stranger's proxies, refusals and deletions are charged to the stranger, not to the token's creator", async () => {
+test("proxies, refusals and deletions are charged to the client that causes them, not to the token's creator", async () => {
   const { discovery, usage } = await open({ storageBytesMax: 2 * MIB });
   await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1" } });
   await discovery.register(request(1, { token }));
   const other = await discovery.createCustom("discovery/b" as Token, 2, { caller: { from: "192.0.2.1" } });
-  // The creator has prepaid a deletion for each place, and the registrations around them.
+  // The creator has prepaid one deletion for each slot, and the registrations before and after it.
   for (const n of [40, 41, 42]) {
     await discovery.register(request(n, { token: other.cluster.token, from }));
     await discovery.remove(other.cluster.token, idOf(n), caller);

@@ -1,4 +1,7 @@
-/** A registry in memory that applies changes in the order the real one does: index, state, listeners. */
+/**
+ * An in-memory registry that applies a change in the same order as the real one: first the index, then the state, then
+ * the listeners.
+ */
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
@@ -16,11 +19,11 @@ export class FakeDiscovery implements ClusterSource {
   index = 1;
   readonly clusters: Map<string, Cluster> = new Map();
   readonly #listeners = new Set<ChangeListener>();
-  /** Reads so far, by what was asked. */
+  /** A description of each read so far. */
   readonly reads: string[] = [];
-  /** When set, reads wait for it after they have read, so that a change can overtake them. */
+  /** If set, each read waits for this promise before it returns its result, so that a change can overtake it. */
   gate: Promise<void> | undefined;
-  /** When set, reads fail with it. */
+  /** If set, reads fail with this error. */
   failure: Error | undefined;
   /** Called in `all` before each cluster, so that a test can change the registry under a reader. */
   beforeEach: (next: Cluster) => void = () => {};
@@ -42,7 +45,10 @@ export class FakeDiscovery implements ClusterSource {
     return this.#save(cluster);
   }
 
-  /** @param value `NAME=URL[,NAME=URL…]`. */
+  /**
+   * Registers a member.
+   * @param value `NAME=URL[,NAME=URL…]`.
+   */
   register(token: string, value: string, id?: string): Cluster {
     const cluster = this.#live(token);
     this.index++;

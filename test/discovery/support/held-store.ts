@@ -1,4 +1,4 @@
-/** A store whose commits wait until the test lets them go, or fail when it says so. */
+/** A store whose commits the test can hold back or fail. */
 
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
@@ -14,9 +14,9 @@ export class HeldStore {
   holding = false;
   /** The next commits fail with this. */
   failure: Error | undefined;
-  /** How often each token was read. */
+  /** The token of each read so far. */
   readonly loads: string[] = [];
-  /** Commits that are under way at this moment, and the most there ever were. */
+  /** The number of commits in progress, and the highest number so far. */
   open = 0;
   mostOpen = 0;
   #gates: (() => void)[] = [];
@@ -56,7 +56,7 @@ export class HeldStore {
     return openTestRegistry(folder, intercept, logger);
   }
 
-  /** Lets all held commits go. */
+  /** Lets all held commits proceed. */
   release(): void {
     const gates = this.#gates;
     this.#gates = [];

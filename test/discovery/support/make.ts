@@ -1,4 +1,4 @@
-/** Values for tests of the discovery service: rules, requests, and clusters made by the rules themselves. */
+/** Fixtures for the discovery service's tests: rules, requests, and clusters that are built with the real rules. */
 import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
 import { createCluster, type Rules, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { memberIdOf } from "#discovery/rules/member-id.ts";
@@ -43,7 +43,7 @@ export function addressOf(n: number): string {
   return `10.0.${n >> 8}.${n & 255}`;
 }
 
-/** A member's value of about 8 KB: a long name that needs escaping in HTML, and 16 long host names. */
+/** Builds a member value of about 8 KB: a long name that needs escaping in HTML, and 16 long host names. */
 export function longValueOf(n: number): string {
   const domain = `${"h".repeat(55)}.`.repeat(4);
   return Array.from(
@@ -52,7 +52,7 @@ export function longValueOf(n: number): string {
   ).join(",");
 }
 
-/** The first index that is free after everything in a cluster. */
+/** Returns the first index that the cluster has not used. */
 export function nextIndexOf(cluster: Cluster): number {
   return (
     Math.max(
@@ -63,7 +63,7 @@ export function nextIndexOf(cluster: Cluster): number {
   );
 }
 
-/** The cluster after these registrations, each of which must succeed. */
+/** Returns the cluster after these registrations, each of which must succeed. */
 export function registered(cluster: Cluster, ...requests: readonly RegisterRequest[]): Cluster {
   return requests.reduce(
     (before, next) => registerMember(before, next, { now: NOW, nextIndex: nextIndexOf(before) }).cluster,
@@ -71,12 +71,12 @@ export function registered(cluster: Cluster, ...requests: readonly RegisterReque
   );
 }
 
-/** A complete cluster of nodes 1 to `size`. */
+/** Builds a complete cluster of nodes 1 to `size`. */
 export function sealed(size: number): Cluster {
   return registered(newCluster(size), ...Array.from({ length: size }, (_node, at) => request(at + 1)));
 }
 
-/** The refusal of what must be rejected. */
+/** Returns the `RefusedError` that `work` throws, and fails if it throws none. */
 export function refusalOf(work: () => unknown): RefusedError {
   try {
     work();
@@ -87,7 +87,7 @@ export function refusalOf(work: () => unknown): RefusedError {
   throw new Error("it was not refused");
 }
 
-/** The same for what answers later. */
+/** Like `catchRejection`, but for a promise. */
 export async function rejectionOf(work: Promise<unknown>): Promise<RefusedError> {
   try {
     await work;
@@ -98,7 +98,7 @@ export async function rejectionOf(work: Promise<unknown>): Promise<RefusedError>
   throw new Error("it was not refused");
 }
 
-/** Everything an iterable yields. */
+/** Collects an async iterable into an array. */
 export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);

@@ -29,7 +29,7 @@ export type VisibleTokens = readonly string[];
 export class RegistryHistory {
   readonly random = new Random(SEED);
   readonly #tokens = new Map<Token, ModelToken>();
-  /** The highest index that the past has shown for each token. */
+  /** The highest index that each token had during `writePast`. */
   readonly #pastIndexes = new Map<Token, number>();
   /** The state before the request that is under way. */
   #before: VisibleTokens | undefined;

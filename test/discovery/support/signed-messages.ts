@@ -53,7 +53,7 @@ export function member(n: number, more: Partial<ReportedMember> = {}): ReportedM
   };
 }
 
-/** A check that found the members 1 to 3 well. */
+/** A health check in which members 1 to 3 are healthy. */
 export function health(time: number, more: Partial<Health> = {}): Health {
   const members = [1, 2, 3].map(
     (n) => ({ id: `a${n}`, state: "up", version: "3.5.16", dbBytes: 20_480 }) as const,
@@ -61,7 +61,7 @@ export function health(time: number, more: Partial<Health> = {}): Health {
   return { time, by: "a1", hasQuorum: true, leader: "a1", members, alarms: [], ...more };
 }
 
-/** The part of a check in which these members are unreachable. */
+/** Returns the `members` field of a health check in which these members are unreachable. */
 export function down(...numbers: number[]): Pick<Health, "members"> {
   return {
     members: health(0).members.map((each, at) =>
@@ -70,12 +70,12 @@ export function down(...numbers: number[]): Pick<Health, "members"> {
   };
 }
 
-/** A report of the members 1 to 3, with a check. */
+/** A report of members 1 to 3 that includes a health check. */
 export function checked(time: number, sequence: number, found: Partial<Health> = {}): Unsigned<Report> {
   return report(time, sequence, { members: [1, 2, 3].map((n) => member(n)), health: health(time, found) });
 }
 
-/** Signs a message for the victim's token with a stranger's key, which `TokenKey` would never do. */
+/** Signs a message for the victim's token with an unrelated key, which `TokenKey` would never do. */
 export function signAsStranger(victim: string, unsigned: Unsigned): { ownToken: string; envelope: Envelope } {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
   const key = publicKey

@@ -18,7 +18,7 @@ import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "./make.ts";
 import { announcement, descriptor, registration, report } from "./signed-messages.ts";
 
-/** A place for a registry, empty at first. */
+/** A location for a registry, which is empty at first. */
 export interface Place {
   readonly open: () => Promise<SqliteStore>;
   readonly destroy: () => Promise<void>;
@@ -159,7 +159,8 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     test("rolls a failed batch back completely, and accepts the next one", async () => {
       const a = make(1, 2);
       const b = make(2, 2);
-      // Two clusters with one index: no rule makes that, and no store may keep half of it.
+      // Two clusters with the same index make the commit fail. The rules never produce that, but the store must roll
+      // back both.
       await expect(store.commit([save(a), save(b)], 2)).rejects.toBeInstanceOf(Error);
       expect(store.load(a.token)).toBeUndefined();
       expect(store.lastIndex).toBe(1);

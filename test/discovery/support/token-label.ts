@@ -1,4 +1,7 @@
-/** Names of tokens, for tests that have no HTTP server to ask for `?domain`. They use the service's own function. */
+/**
+ * The DNS names of tokens, for tests that have no HTTP server to ask for `?domain`. They are computed with the
+ * service's own function.
+ */
 import type { Token } from "#discovery/rules/cluster.ts";
 import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
 import { must } from "#lib/assert.ts";

@@ -1,4 +1,7 @@
-/** A client of the v3 face on a real port: the node's own calls, and what else a test asks. */
+/**
+ * A gRPC client for the service's v3 API on a real port. It makes the calls of a node, and any others that a test
+ * needs.
+ */
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
@@ -42,10 +45,10 @@ export function discoveryConfig(endpoint: string, token: string): DiscoveryV3Con
 }
 
 export interface Watching {
-  /** Waits for the next answer. */
+  /** Waits for the next response. */
   next(): Promise<WatchResponse>;
   send(request: Partial<WatchRequest>): void;
-  /** How it ended: the code and the text. */
+  /** Resolves with the status code and message when the stream ends. */
   readonly ended: Promise<string>;
 }
 
@@ -67,7 +70,7 @@ export class FaceClient {
     return this.call("KV/Put", encodePutRequest(request), decodePutResponse);
   }
 
-  /** @returns `CODE text` of what was rejected. */
+  /** Waits for a call that should fail, and returns its status as `CODE text`. */
   async refusal(work: Promise<unknown>): Promise<string> {
     return work.then(
       () => "it was not refused",

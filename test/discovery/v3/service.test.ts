@@ -38,7 +38,7 @@ async function openFace(size = 3, options: Parameters<typeof openServer>[0] = {}
 
 const urlOf = (n: number): string => `http://127.0.0.1:${1000 + n}`;
 
-/** `KEY=VALUE@REVISION`, keys without the token's folder. */
+/** Formats each pair as `KEY=VALUE@REVISION`, without the token's prefix in the key. */
 function shown({ folder }: Pick<Face, "folder">, kvs: RangeResponse["kvs"]): string[] {
   return kvs.map((kv) => {
     const { key, value, createRevision, modRevision, version } = kv as KeyValue;
@@ -220,7 +220,7 @@ describe("with v2 and v3 on one token,", () => {
     const v2First = await openFace();
     expect((await v2Join(v2First, 1)).status).toBe(201);
     expect(await v2First.client.refusal(v2First.join(2))).toMatch(/^9 .*, not --discovery-token \(v3\);/);
-    // The same machine, started again the other way, is the same member: it must not be both.
+    // A machine that restarts with the other protocol is still the same member, and must not be registered twice.
     expect(await v2First.client.refusal(v2First.client.put(v2First.keyOf(1), `v1=${urlOf(1)}`))).toMatch(
       /^9 /,
     );
@@ -461,7 +461,7 @@ test("a gRPC client's address is the socket's, or the one that a trusted proxy f
 });
 
 describe("an id that a v2 member holds", () => {
-  test("is refused to a new v3 member", async () => {
+  test("cannot be taken by a new v3 member", async () => {
     const { client, folder, token, put } = await openFace(1);
     await put(`/${token}/abc`, `a=${urlOf(1)}`);
     expect(await client.refusal(client.put(`${folder}/members/abc`, `b=${urlOf(2)}`))).toMatch(
@@ -469,7 +469,7 @@ describe("an id that a v2 member holds", () => {
     );
   });
 
-  test("is refused to a declared member that registers with v3", async () => {
+  test("cannot be taken by a declared member that registers with v3", async () => {
     const { client, newToken, put } = await openFace();
     const path = await newToken(`?size=1&member=a=${urlOf(1)}`);
     const id = memberIdOf([urlOf(1)], path.slice(1));

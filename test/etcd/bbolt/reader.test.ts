@@ -81,7 +81,7 @@ describe("bbolt meta pages", () => {
 
   test("a client's value is never mistaken for a meta page", () => {
     const key = Buffer.from("k");
-    // The file has it where the second meta would be, were its pages of 16 KiB.
+    // Put the value where the second meta page would be if the pages were 16 KiB.
     const at = 16_384 - (2 * 4096 + 16 + 16 + key.length);
     const value = Buffer.alloc(60_000);
     const forged = metaPage(1, { pageSize: 16_384, root: 2, highWater: 3, txid: 99n });

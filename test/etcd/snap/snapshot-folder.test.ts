@@ -95,7 +95,7 @@ describe("the snapshot folder", () => {
     expect(await folder.loadNewest(marks)).toEqual(snapshotAt(10));
     expect(existsSync(`${path}.broken`)).toBe(true);
     expect(existsSync(path)).toBe(false);
-    // The same snapshot may come again.
+    // The same snapshot can be saved again.
     await folder.save(snapshotAt(20));
     expect(await folder.loadNewest(marks)).toEqual(snapshotAt(20));
   });
@@ -182,7 +182,7 @@ test("snapshots that the WAL does not record do not count towards the purge limi
   const marks = [1, 2].map((index) => ({ index, term: 1 }));
   expect(await folder.loadNewest(marks)).toEqual(snapshotAt(2));
   await folder.save(snapshotAt(5));
-  // A transfer that waits to be installed.
+  // This database has been received but not yet installed.
   await folder.saveDatabase(12, chunks("x"));
   await folder.saveDatabase(13, chunks("x"));
   await folder.purge(1);
@@ -201,7 +201,7 @@ test("the number of uninstalled databases is bounded", async () => {
   folder.markRecorded(5);
   for (let index = 10; index < 40; index += 1) {
     await folder.saveDatabase(index, chunks("x"));
-    // Made ready to be installed.
+    // A database that has been prepared for installation.
     writeFileSync(join(directory, `${index.toString(16).padStart(16, "0")}.snap.sqlite`), "x");
   }
   const indexes = (suffix: string): number[] =>

@@ -10,7 +10,7 @@ import { entriesFrom, entryAt, golden, METADATA, oneSegment, segmentPath } from 
 
 const START = { index: 0, term: 0 };
 
-/** A log of one segment that holds these writes, and marks of snapshots. */
+/** Writes a WAL of one segment with these writes and snapshot marks, and returns its directory. */
 function logOf(writes: readonly (WalWrite | SnapshotMark)[]): string {
   const encoder = new RecordEncoder(0);
   encoder.head(encodeMetadata(METADATA), undefined);
@@ -42,7 +42,7 @@ describe("reading the WAL from a snapshot", () => {
         [0, 0],
         [21, 2],
       ]);
-      // 3.5 writes who belonged to the cluster, 3.4 does not.
+      // etcd 3.5 records the membership in a snapshot mark, and 3.4 does not.
       expect(marks[1]?.confState?.voters).toEqual(version === "3.4.23" ? undefined : [whole.metadata.nodeId]);
       const later = readContents(directory, { index: 21, term: 2 }).contents;
       expect(later.entries).toEqual(whole.entries.slice(21));
@@ -73,7 +73,7 @@ describe("reading the WAL from a snapshot", () => {
     expect(readContents(logOf(replaced), snapshot).contents.entries).toEqual([]);
     const directory = logOf([...replaced, save([entryAt(6, 3)], 3, 5)]);
     expect(readContents(directory, snapshot).contents.entries).toEqual([entryAt(6, 3)]);
-    // Without that snapshot there is no way from the entries before it to the one after it.
+    // Without that snapshot, there is a gap between the entries before it and the entry after it.
     expect(() => readContents(directory, START)).toThrow(
       "it continues from the snapshot of index 5 and term 2, which is missing",
     );
@@ -159,8 +159,8 @@ describe("an inconsistent WAL is rejected", () => {
 });
 
 /**
- * In one place alone nothing protects a log: the type of a record is in no checksum. What a state or an entry cannot
- * say gives most of these away.
+ * A record's type is the only field that no checksum covers. Most flips in it are still detected, because the data is
+ * not valid for the other type.
  */
 test.each(["3.4.23", "3.5.16"] as const)(
   "a WAL from etcd %s with any one bit flipped is rejected or read unchanged",
@@ -170,7 +170,7 @@ test.each(["3.4.23", "3.5.16"] as const)(
     padded.set(bytes);
     const before = readContents(oneSegment(padded), START).contents;
     const marks = readMarks(oneSegment(padded));
-    // One file for all: ten thousand of them keep a busy disk for minutes.
+    // Reuse one file, because creating ten thousand files takes minutes on a busy disk.
     const directory = oneSegment(padded);
     const path = segmentPath(directory, { sequence: 0, index: 0 });
     let refused = 0;

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isGap, isTorn, paddingOf, readFrameHead, writeFrameHead } from "#etcd/wal/frame.ts";
 
-/** Hex with blanks between its parts. */
+/** Removes the spaces that separate the parts of a hex string. */
 const plain = (text: string): string => text.replaceAll(" ", "");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 const head = (recordBytes: number) => ({ recordBytes, padBytes: paddingOf(recordBytes) });
@@ -69,7 +69,7 @@ describe("telling a torn write from corruption", () => {
     body.set(whole);
     expect(isTorn(head(2400), body.subarray(0, 2400), 8)).toBe(false);
     expect(isTorn(head(100_000), body, 8)).toBe(false);
-    // Of type crc: a record without data.
+    // A CRC record, which has no data.
     expect(isTorn(head(100_000), bytes("0804 10 ffffffff0f 0000"), 8)).toBe(false);
   });
 

@@ -10,7 +10,7 @@ import { golden, oneSegment, temporaryFolder } from "./support/logs.ts";
 
 interface Read {
   readonly records: readonly WalRecord[];
-  /** Undefined: rejected. */
+  /** Undefined if the log was rejected. */
   readonly end: LogEnd | undefined;
   readonly refusal: string;
 }

@@ -5,7 +5,7 @@ class Disk {
   readonly writes = new LoneWrites();
   #now = 0;
 
-  /** @returns Whether the last flush was allowed to block. */
+  /** Simulates flushes, and returns whether the last one was allowed to block. */
   flush({ times = 1, entries = 1, pauseMs = 0.2, syncMs = 0.2 }): boolean {
     let mayBlock = false;
     for (let count = 0; count < times; count += 1) {

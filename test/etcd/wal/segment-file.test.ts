@@ -1,4 +1,7 @@
-/** etcd's lock is of the kind that SQLite takes; that an etcd keeps off is in `test/interop/node/wal.test.ts`. */
+/**
+ * etcd locks a segment with the same kind of lock as SQLite. `test/interop/node/wal.test.ts` checks that it keeps a
+ * real etcd out.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

@@ -191,7 +191,7 @@ describe("WAL group commit", () => {
     syncs = 0;
     await wal.append([save([], 0, 2)], false);
     expect(syncs).toBe(0);
-    // It waits for what must be durable, and for the end at the latest.
+    // The sync is put off until a write needs it, or until the WAL is closed.
     await wal.close();
     expect((await contentsOf(directory)).hardState).toMatchObject({ term: 2 });
     syncs = 0;
@@ -203,7 +203,7 @@ describe("WAL group commit", () => {
 });
 
 describe("WAL segments", () => {
-  /** Some sixteen segments, with 4 entries each. */
+  /** Writes about sixteen segments, with 4 entries each. */
   async function manySegments(): Promise<{ readonly directory: string; readonly wal: Wal }> {
     const directory = newFolder();
     const wal = await createWal(optionsFor(directory, { segmentBytes: 2048 }), METADATA);
@@ -226,7 +226,8 @@ describe("WAL segments", () => {
       );
       const head = [RecordType.crc, RecordType.metadata, i === 0 ? RecordType.snapshot : RecordType.state];
       expect(records.slice(0, 3).map(({ type }) => type)).toEqual(head);
-      // Full ones are cut off after their last record, a state of 24 bytes; the last one has what is reserved.
+      // A full segment is truncated after its last record, a hard state of 24 bytes. The last segment keeps its
+      // preallocated size.
       const { size } = statSync(segmentPath(directory, name));
       expect(size).toBe(i < segments.length - 1 ? (records.at(-1)?.offset ?? 0) + 24 : 2048);
     }
@@ -327,7 +328,7 @@ describe("the WAL after a power loss", () => {
           const { entries, hardState } = await contentsOf(directory, START, SMALL);
           expect(entries.length).toBeGreaterThanOrEqual(BASE);
           expect(entries).toEqual(complete.slice(0, entries.length));
-          // Nothing comes back of what was cut off, also after new writes.
+          // The truncated entries must not reappear, even after new writes.
           const { wal } = await openWal(optionsFor(directory, SMALL), START);
           await wal.append([save([entryAt(entries.length + 1, 2, 7)], hardState.commit, 2)], true);
           await wal.close();

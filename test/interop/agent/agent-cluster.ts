@@ -114,7 +114,7 @@ export class AgentCluster implements Operator {
     return /^"Value" : "(.*)"$/m.exec(await this.etcdctl(member, "get", key, "-w", "fields"))?.[1];
   }
 
-  /** @returns the revision of the write. */
+  /** Puts a key with etcdctl, and returns the revision of the write. */
   async put(member: Member, ...args: readonly string[]): Promise<number> {
     return Number(
       /^"Revision" : (\d+)$/m.exec(await this.etcdctl(member, "put", ...args, "-w", "fields"))?.[1],
@@ -136,7 +136,7 @@ export class AgentCluster implements Operator {
     );
   }
 
-  /** @returns the files for a caller. */
+  /** Creates a CA and adds the members' TLS flags for it. Returns the files with which a client connects. */
   #addAuthority(prefix: string): Record<"caFile" | "certFile" | "keyFile", string> {
     const authority = makeAuthority();
     const { caFile } = authority;

@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { eventually } from "#test/support/lab/eventually.ts";
 
-/** @returns the path of a backup of this generation. */
+/** Waits until this generation has a backup, and returns its path. */
 export async function awaitBackup(folder: string, generation: number): Promise<string> {
   const name = await eventually(`generation ${generation} has a backup`, async () =>
     (await readdir(folder)).find((each) => each.startsWith("cluster-") && each.includes(`Z-g${generation}-`)),

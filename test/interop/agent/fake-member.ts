@@ -60,7 +60,7 @@ export class FakeMember {
     this.disconnect();
   }
 
-  /** Every response has the header as its first field. A method without an answer here has "no leader". */
+  /** Every response has the header as its first field. Methods that are not handled here fail with "no leader". */
   #answer(stream: ServerHttp2Stream, name: string): void {
     const { header } = this;
     this.calls.push(name);

@@ -15,7 +15,10 @@ const FORGERY = /sent a forged or damaged message/;
 const NO_SERVICE = /needs a current `?quorate serve/;
 const NO_REPORT = /the cluster has not reported its members yet|of 3 founders have registered/;
 
-/** A newcomer's message for each false answer. The simulator tries the answers that still contain a true report. */
+/**
+ * The message that a newcomer prints for each forged response. The simulator covers the responses that still contain a
+ * true report.
+ */
 const REACTIONS = [
   ["openToken", NO_SERVICE],
   ["reopened", /1 of 3 founders have registered/],

@@ -20,7 +20,7 @@ import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { nodeConfig } from "#test/support/node-config.ts";
 
-test("a member with users shows a failed backup until the next one is stored, with its place in the log", async (context) => {
+test("a member with users shows a failed backup until the next one is stored, with its position in the log", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const { dataDir, clientUrl } = await startLoner(lab, etcd, "m");
   for (const command of ["put a b", "user add root:secret", "user grant-role root root", "auth enable"])

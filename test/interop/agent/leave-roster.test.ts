@@ -1,4 +1,4 @@
-/** What `quorate leave` sees of a learner, which rejects the check that voters get. */
+/** How `quorate leave` checks the health of a learner, which rejects the check that is used for voters. */
 import { expect, test } from "vitest";
 import { credentialsIn, operatorAccess } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/leader-cluster.ts";

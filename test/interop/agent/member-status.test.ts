@@ -1,4 +1,4 @@
-/** What an agent reads from its own member. */
+/** The status that an agent reads from its own member. */
 import { expect, test } from "vitest";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
 import { credentialsIn } from "#agent/member/cluster-access.ts";

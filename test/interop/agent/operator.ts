@@ -1,4 +1,4 @@
-/** Checks on the commands with which an operator asks the agents. */
+/** Assertions for the commands with which an operator queries the agents. */
 import { expect } from "vitest";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Finished } from "#test/support/lab/lab.ts";
@@ -16,7 +16,7 @@ export interface ClusterStatus {
   readonly findings: readonly { readonly code: string; readonly problem: string; readonly advice: string }[];
 }
 
-/** @returns the pattern's match in the command's output. */
+/** Checks a command's exit code and output, and returns the pattern's match. */
 export function expectExit({ code, output }: Finished, expected: number, pattern: RegExp): readonly string[] {
   expect({ code, output }).toEqual({ code: expected, output: expect.stringMatching(pattern) });
   return pattern.exec(output) ?? [];

@@ -1,4 +1,4 @@
-/** The course that every member program must pass: a lost quorum, and then a return to a backup. */
+/** The scenario that every member program must pass: recovery after a lost quorum, and then a restore from a backup. */
 import { readdirSync } from "node:fs";
 import { expect } from "vitest";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";

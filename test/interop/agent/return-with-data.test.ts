@@ -21,7 +21,7 @@ test("a member updates its own peer URL, refuses to run twice, and after its rem
   ]);
   await Promise.all([allReady([a, old]), reported(joinUrl, "a", "b")]);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, plain, [a.clientUrl], "3", ...args);
-  /** @returns the last line of a start that must fail. */
+  /** Starts the member, expects it to fail, and returns its last line. */
   const rejection = async (dataDir: string, code = 1): Promise<string | undefined> => {
     // This program cannot disturb the cluster.
     const harmless = underJoin({ ...plain, etcd: "true" }, joinUrl);

@@ -1,4 +1,4 @@
-/** A joining machine meets impostors at the addresses of a signed report. */
+/** A joining machine finds impostors at the addresses in a signed report. */
 import { expect, test } from "vitest";
 import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";

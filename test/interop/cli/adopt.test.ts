@@ -37,7 +37,7 @@ import { NO_TLS } from "#wire/pki/tls.ts";
 const sharedService = shared((lab) => Quorate.start(lab));
 const KEY = "k".repeat(32);
 
-/** @returns the join URL, which must be all that goes to standard output. */
+/** Runs `quorate adopt`. Returns the join URL, which must be its only standard output. */
 async function adopt(lab: Lab, flags: readonly string[], env = {}): Promise<string> {
   const joinUrl = await lab.ok("sh", ["-c", '"$@" 2> adopt.log', "sh", QUORATE, "adopt", ...flags], { env });
   expect(joinUrl).toMatch(/^quorate(?:\+http)?:\/\/[0-9a-f]{64}@\S+$/);

@@ -1,6 +1,6 @@
 /**
- * `quorate discover` gives an etcd its cluster from outside: any version boots from a token, alone or mixed with
- * members that use `-discovery`, and the token may also live in a plain etcd 3.4.
+ * `quorate discover` runs the discovery protocol on etcd's behalf, so that any version can boot from a token, alone or
+ * mixed with members that use `-discovery`. The token may also be stored in a plain etcd 3.4.
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

@@ -11,7 +11,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
 import { freePort } from "#test/support/ports.ts";
 
-/** @returns the flags that it prints. */
+/** Runs `quorate pki`, and returns the flags that it prints. */
 async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {
   const printed = await lab.ok(QUORATE, ["pki", ...args]);
   return printed.split("\n").at(-1)?.split(" ") ?? [];

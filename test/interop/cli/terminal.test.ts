@@ -17,7 +17,7 @@ interface Terminal {
 }
 
 function onTerminal(lab: Lab, name: string, args: string, env: Record<string, string> = {}): Terminal {
-  // The pipe is the keyboard, and never reaches its end.
+  // The named pipe acts as the keyboard. It is opened for reading and writing, so that it never reaches EOF.
   const shell = `mkfifo ${name}.keys; exec script -qec "exec $0 $1" /dev/null 0<>${name}.keys`;
   const program = lab.start(name, "sh", ["-c", shell, QUORATE, args], { env: { NO_COLOR: "1", ...env } });
   return {
@@ -46,7 +46,7 @@ async function followBanner(lab: Lab, { program }: Terminal, env = {}): Promise<
   return lab.ok("sh", ["-c", `${command} -sSf --noproxy '*'`], { env });
 }
 
-test("on a terminal, a service, a member and a proxy tell their stories in a few lines", async (context) => {
+test("on a terminal, a service, a member and a proxy each log only a few lines", async (context) => {
   const [lab] = openLab(context, NEEDED);
   const service = onTerminal(lab, "service", `${SERVE} http://127.0.0.1:0 --max-size 2`);
   const url = await followBanner(lab, service);

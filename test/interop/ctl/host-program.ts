@@ -34,7 +34,7 @@ const server = createServer((socket) => {
 });
 server.listen(0, "127.0.0.1", () => console.log(`port ${(server.address() as AddressInfo).port}`));
 
-/** @returns the exit code. */
+/** Runs the command of a stand-in process, and returns its exit code. */
 async function runFor(caller: string): Promise<number> {
   // Skip the shell and its script.
   const argv = wordsIn(`${caller}/cmdline`).slice(2);

@@ -1,4 +1,4 @@
-/** `quorate ctl` as a program that starts at once: for tests that type many lines. */
+/** Runs `quorate ctl` without Node's start-up time, for tests that run many commands. */
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { QUORATE } from "#test/support/lab/binaries.ts";
@@ -7,7 +7,7 @@ import type { Lab } from "#test/support/lab/lab.ts";
 /** These commands need a real process, because they get signals, start programs or use relative paths. */
 const REAL = ["watch", "lock", "elect", "keep-alive", "snapshot"];
 
-/** @returns the path of a shell script that stands in for the command while `host-program.ts` runs it. */
+/** Starts `host-program.ts`, and returns the path of a shell script that passes its command to that host. */
 export async function hostedCtl(lab: Lab): Promise<string> {
   const host = lab.start("ctl", process.execPath, [join(import.meta.dirname, "host-program.ts")]);
   const [, port = ""] = await host.says(/^port (\d+)$/m);

@@ -39,7 +39,7 @@ const READ = "?quorum=false&recursive=false&sorted=false";
 const error = (errorCode: number, message: string, index: number): unknown => ({ errorCode, message, index });
 const invalid = (index: number): unknown => error(209, "Invalid field", index);
 
-/** The life of a token, in order. No step causes an event on one side only. */
+/** The lifecycle of a token, in order. Every step causes the same events in both backends. */
 const LIFE: readonly Step[] = [
   { title: "GET of an unknown token", path: READ },
   { title: "GET of an unknown token's size", path: `/_config/size${READ}` },
@@ -262,7 +262,7 @@ const REFUSED: readonly Step[] = [
   },
 ];
 
-/** One backend. */
+/** A client of one backend, etcd or quorate. */
 class Side {
   readonly #url: string;
   #token = "";

@@ -1,6 +1,6 @@
 /**
- * The v3 discovery protocol with real clients: etcdctl plays the calls of etcd 3.6, and quorate nodes find each other by
- * `--discovery-token`, through this service, through a real etcd, and through a cluster of nodes.
+ * The v3 discovery protocol with real clients. etcdctl imitates the calls of etcd 3.6, and quorate nodes find each
+ * other with `--discovery-token` through this service, a real etcd, or a cluster of nodes.
  */
 import { describe, expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
@@ -29,7 +29,9 @@ const sharedService = shared((lab) => Quorate.start(lab));
 const folderOf = (token: string): string => `/_etcd/registry/${token}`;
 const tokenOf = (url: string): string => url.slice(url.lastIndexOf("/") + 1);
 
-/** @returns the first member's log output after a restart. */
+/**
+ * Bootstraps three members from a token, and restarts the first. Returns that member's log output after the restart.
+ */
 async function threeByToken(
   lab: Lab,
   etcd: EtcdBinaries,

@@ -30,7 +30,7 @@ interface Started {
   readonly first: Member;
 }
 
-/** A token of size 3 and one member that waits. */
+/** Creates a token of size 3, and starts one member, which waits for the others. */
 async function oneWaits(lab: Lab, etcd: EtcdBinaries): Promise<Started> {
   const service = await sharedService(lab);
   const discovery = await service.newToken("size=3");
@@ -40,7 +40,7 @@ async function oneWaits(lab: Lab, etcd: EtcdBinaries): Promise<Started> {
   return { service, discovery, flags, first };
 }
 
-/** Two more nodes join the one that waits. */
+/** Starts two more nodes, which join the waiting member. */
 async function twoJoin(lab: Lab, etcd: EtcdBinaries, { flags, first }: Started): Promise<Member[]> {
   const second = await startMember(lab, etcd, { name: "second", flags });
   const third = await startMember(lab, etcd, { name: "third", flags });
@@ -135,7 +135,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(words).toMatch(DUPLICATE);
     await dataGoesInAndOut(lab, etcd, [first, second]);
 
-    // Its disk was not lost after all.
+    // With its original data directory, the member can start again.
     const back = await startAgain(lab, etcd, third, { flags: started.flags });
     await back.program.says(READY);
     await dataGoesInAndOut(lab, etcd, [first, back]);

@@ -21,7 +21,10 @@ async function holdConnections(lab: Lab, port: number, count: number): Promise<v
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
 }
 
-/** The log does not show whether a silent node is blocked, spins, or has dropped its connections. */
+/**
+ * Describes the node's threads and connections for a failure report, because its log does not show whether it is
+ * blocked, spins, or has dropped its connections.
+ */
 async function describeState(lab: Lab, { program, peerPort }: Member): Promise<string> {
   const threads = await lab.run("ps", ["-Lo", "stat,wchan:32,time,comm", "-p", `${program.pid}`]);
   const backlog = await lab.run("ss", ["-ltn", `sport = :${peerPort}`]);

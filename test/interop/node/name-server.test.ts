@@ -26,7 +26,10 @@ async function declare(lab: Lab, scheme: "http" | "https", size: number) {
     await service.newToken(`size=${size}&domain=a.test&${declared.join("&")}`),
   );
   const nameServer = `--name-server=${service.dns}`;
-  /** @param at A member's number. One that is not declared gets a port of its own. */
+  /**
+   * Starts a member.
+   * @param at The member's number. A member that was not declared gets a new port.
+   */
   const start = async (kind: EtcdBinaries, at: number, more: readonly string[] = []): Promise<Member> => {
     const command =
       kind.command === undefined ? ["join", nameServer, "--", kind.etcd] : [...kind.command, nameServer];
@@ -81,7 +84,7 @@ test.concurrent.for(["http", "https"] as const)(
   },
 );
 
-test("with certificates for names alone, nodes keep the names and outlive the name server, and join rejects", async (context) => {
+test("if certificates have only host names, join fails, but nodes work even after the name server stops", async (context) => {
   const [lab, [[, etcd], node]] = openLab(context, ALL);
   const { service, start } = await declare(lab, "https", 2);
   const tls = await peerTls(lab, "DNS:m0.a.test", "DNS:m1.a.test");

@@ -112,7 +112,7 @@ test("etcd and quorate both start from the real etcdctl's backup of a node", asy
   for (let at = 0; at < 20; at++)
     await etcdctl(lab, etcd, [member.clientUrl], "2", "set", `/k${at}`, `${at}`);
   await member.program.stop("SIGTERM");
-  // A cluster of quorate's nodes is of version 3.5, and etcd 3.4 refuses to work in one.
+  // A cluster of quorate nodes has the cluster version 3.5, so etcd 3.4 cannot start from its backup.
   for (const binaries of [node, newer]) {
     const dataDir = join(lab.dir, `backup-for-${binaries.version}`);
     await lab.ok(etcd.etcdctl, ["backup", "--data-dir", member.dataDir, "--backup-dir", dataDir], { env });

@@ -26,7 +26,7 @@ async function writeThroughAll(cluster: Cluster, what: string): Promise<void> {
   for (const member of cluster.running) await cluster.put(member, `/${what}/${member.name}`, `while ${what}`);
 }
 
-/** A member sleeps while the others write, and catches up. */
+/** Stops a member while the others write, and then lets it catch up. */
 async function lag(cluster: Cluster, member: ClusterMember, writes: number): Promise<void> {
   await member.program.stop("SIGKILL");
   await cluster.fill(cluster.running, writes, member.name);
@@ -34,7 +34,7 @@ async function lag(cluster: Cluster, member: ClusterMember, writes: number): Pro
   await cluster.agreedTree();
 }
 
-/** @returns the final tree of all members. */
+/** Takes a mixed cluster through elections, lag, replacement and restarts. Returns the final tree of all members. */
 async function aLifeTogether(
   lab: Lab,
   theirs: EtcdBinaries,

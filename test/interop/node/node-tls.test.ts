@@ -1,4 +1,6 @@
-/** Members of both kinds in one cluster under TLS: certificates by name, automatic ones, and one that is rejected. */
+/**
+ * quorate nodes and etcd in one cluster with TLS: allowed common names, automatic certificates, and a rejected peer.
+ */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";

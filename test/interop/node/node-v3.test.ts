@@ -13,7 +13,7 @@ const FLAGS = ["--snapshot-count=60", "--experimental-snapshot-catchup-entries=2
 
 type Addressed = Pick<ClusterMember, "clientUrl">;
 
-/** Speaks v3 to members. */
+/** Runs v3 etcdctl commands against members. */
 class Client {
   readonly #lab: Lab;
   readonly #etcd: EtcdBinaries;

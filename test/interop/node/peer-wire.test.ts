@@ -17,7 +17,7 @@ interface Mixed {
   readonly etcds: readonly [Member, Member];
 }
 
-/** Two etcds that expect a third founder, `ours`. */
+/** Starts two etcds that expect a third founder named `ours`. */
 async function startTwo(lab: Lab, etcd: EtcdBinaries, more: readonly string[] = []): Promise<Mixed> {
   const ports = [await freePort(), await freePort(), await freePort()] as const;
   const names = ["a", "b", "ours"];

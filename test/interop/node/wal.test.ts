@@ -21,7 +21,7 @@ import { request } from "#test/wire/proto/support/requests.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 
-/** A member that has taken a snapshot, and was killed in the middle of its work. */
+/** Starts a member, lets it take a snapshot, and kills it in the middle of its work. */
 async function killedMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {
   const peerPort = await freePort();
   const flags = ["--snapshot-count", "10", "--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
@@ -83,7 +83,7 @@ async function rewritten(lab: Lab, from: string): Promise<string> {
   return to;
 }
 
-/** A database, read and written again. */
+/** Reads a database with our code, and encodes it again. */
 function copyOfDatabase(path: string): Buffer {
   const reader = BboltReader.open(path);
   try {

@@ -73,7 +73,7 @@ test("front ends agree, delete expired tokens, and report a store that is down o
     Quorate.start(lab, { flags: [...flags, "--token-ttl=1s", "--gc-interval=1s"] }),
   ]);
 
-  // A token that is created again continues above its forgotten life.
+  // A recreated token gets higher indexes than its predecessor had, even after the tombstone is gone.
   const custom = await b.customToken("again", 1);
   await b.program.says(/"forgotten":1/);
   await a.customToken("again", 1);

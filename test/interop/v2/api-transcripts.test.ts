@@ -9,7 +9,7 @@ import { startServer } from "./differential/servers.ts";
 
 const folder = join(import.meta.dirname, "../../node/api/v2/transcripts");
 
-test.for(readdirSync(folder))("etcd 3.4 answers as in %s", async (name, context) => {
+test.for(readdirSync(folder))("etcd 3.4 responds as recorded in %s", async (name, context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const { port, identity } = await startServer(lab, etcd);
   const { id, ...place } = identity;

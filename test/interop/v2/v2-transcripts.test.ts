@@ -25,7 +25,7 @@ function withRecordedTtls(answer: string, recorded: string, seconds: number): st
 }
 
 test.for(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
-  "etcd 3.4 answers as in $name",
+  "etcd 3.4 responds as recorded in $name",
   async ({ name, file }, context) => {
     const [lab, etcd] = openLab(context, etcd34);
     const member = await startLoner(lab, etcd, "alone");

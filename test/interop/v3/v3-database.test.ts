@@ -134,7 +134,7 @@ test.for(ETCDS)(
     const all = Array.from({ length: first }, (_, i) => i + 1);
     const [theirs, ours] = await hashesOf(history, lab, await history.save("all"), all);
     expect(ours).toEqual(theirs);
-    // The newest revision is a tombstone, at which this compacts.
+    // This compacts at the newest revision, which is a tombstone.
     await history.ask("compact", "--physical", `${first}`);
     await history.ask("put", "d", "1");
     await history.ask("del", "leased");

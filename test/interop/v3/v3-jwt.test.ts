@@ -12,7 +12,7 @@ import { freePort } from "#test/support/ports.ts";
 
 type Answer = Readonly<Record<string, unknown>>;
 
-/** @returns The value of `--auth-token`. */
+/** Writes keys for a signing method, and returns the value for `--auth-token`. */
 function flagOf(method: string, folder: string): string {
   const file = (name: string, content: string | Buffer): string => {
     const path = join(folder, `${method}.${name}`);

@@ -24,7 +24,7 @@ import { decodeUser, encodeUser } from "#wire/proto/gen/auth.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 
-/** Random requests of one run. */
+/** The number of random requests in one run. */
 const REQUESTS = 600;
 
 interface Asked {
@@ -171,7 +171,11 @@ async function revokeShortLeases(member: Member): Promise<void> {
   }
 }
 
-/** @param looksInside From 3.5.28 on, etcd rejects more transactions on apply than we do, so only root sends them. */
+/**
+ * Sends random requests.
+ * @param looksInside Whether etcd is 3.5.28 or newer. Those versions reject more transactions on apply than we do, so
+ * only root sends transactions.
+ */
 async function makeHistory(member: Member, looksInside: boolean): Promise<void> {
   const requests = fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), REQUESTS);
   const half = requests.slice(0, REQUESTS / 2);

@@ -11,7 +11,7 @@ test.each([
   ["<a>&", '"\\u003ca\\u003e\\u0026"'],
   ["\u2028\u2029\u2027", '"\\u2028\\u2029\u2027"'],
   ["é€😀\u007f", '"é€😀\u007f"'],
-  // A byte that is not UTF-8 has become this one before.
+  // U+FFFD stands for a byte that was not valid UTF-8, which Go writes as an escape.
   ["\ufffd", '"\\ufffd"'],
   ["\ud83d", '"\\ufffd"'],
   ["\ude00\ud83d😀<", '"\\ufffd\\ufffd😀\\u003c"'],

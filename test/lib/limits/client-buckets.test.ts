@@ -17,7 +17,7 @@ test("a client that overdraws its bucket waits until it has paid the debt", () =
   expect(buckets.secondsUntil("10.0.0.1", 0)).toBe(4 * 1800);
 });
 
-test("beyond the most clients, the longest idle client regains its quota", () => {
+test("beyond the limit on tracked clients, the longest idle client regains its quota", () => {
   const buckets = new ClientBuckets(QUOTA);
   const clients = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
   for (const client of clients) buckets.spend(client, 0, 2);

@@ -25,6 +25,6 @@ test.for([
   "1::2:3:4:5:6:7",
   "fe80::1%eth0",
   "::1",
-])("the quick way finds the same network for %s", (ip) => {
+])("the fast path finds the same network for %s", (ip) => {
   expect(identifyNetwork(ip)).toBe(identifyClient(ip).network);
 });

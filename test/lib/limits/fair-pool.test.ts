@@ -7,7 +7,7 @@ function fill(...ips: string[]): FairPool<number> {
   return pool;
 }
 
-test("the heaviest address of the heaviest network gives way, even if another address holds more", () => {
+test("the heaviest address of the heaviest network is evicted first, even if another address holds more", () => {
   const lone = Array.from({ length: 3 }, () => "192.0.2.1");
   const pool = fill(...lone, "2001:db8:1:1::1", "2001:db8:1:2::1", "2001:db8:1:2::2", "2001:db8:1:3::1");
   expect([...pool.heaviest]).toEqual([4, 5]);
@@ -17,7 +17,7 @@ test("the heaviest address of the heaviest network gives way, even if another ad
   expect([[...pool.heaviest], pool.size]).toEqual([[0, 1, 2], 5]);
 });
 
-test("among equal networks, the newest gives way last", () => {
+test("among equal networks, the newest is evicted last", () => {
   const pool = fill(...Array.from({ length: 50 }, (_, at) => `10.0.${at}.1`));
   for (let item = 0; item < 50; item++) {
     expect([...pool.heaviest]).toEqual([item]);

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { NetworkUsage, RightOfWay, Usage } from "#lib/limits/right-of-way.ts";
 
-/** Returns the share of ten seconds that a client gets which always has work, beside one with a request at each interval. */
+/**
+ * Simulates ten seconds in which a heavy client always has work and a light client sends one request per interval.
+ * Returns the heavy client's share of the time.
+ */
 function heavyShare(intervalMs: number): number {
   const rightOfWay = new RightOfWay();
   const heavy = new Usage(0);
@@ -41,7 +44,7 @@ function keepBusy(rightOfWay: RightOfWay, pick: (now: number) => Usage): void {
   }
 }
 
-test("a network that uses a new address for each request is heavy, and gives way to other networks", () => {
+test("a network that uses a new address for each request is heavy, and yields to other networks", () => {
   const rightOfWay = new RightOfWay();
   const network = new NetworkUsage(0);
   keepBusy(rightOfWay, (now) => new Usage(now, network));
@@ -49,7 +52,7 @@ test("a network that uses a new address for each request is heavy, and gives way
   expect(rightOfWay.yields(new Usage(2000, network), 2000)).toBe(true);
 });
 
-test("an address in a heavy network has the right of way only over its heavy neighbours", () => {
+test("an address in a heavy network has priority only over its heavy neighbours", () => {
   const rightOfWay = new RightOfWay();
   const network = new NetworkUsage(0);
   const neighbour = new Usage(0, network);

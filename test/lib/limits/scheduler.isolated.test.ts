@@ -163,7 +163,7 @@ test.for([
     heavy.later(() => (now += 0.1));
     heavy.later(() => (ranAfter.heavy = count));
     light.later(() => (ranAfter.light = count));
-    // The light client's right of way must not be the reason for the wait.
+    // Make sure that the wait is not caused by the light client's priority.
     light.later(() => (now += 50));
     for (; count < connections; await nextTurn()) {
       connectionAccepted();
@@ -339,7 +339,7 @@ test("an exception in a later slice rejects the result", async () => {
   await expect(new Lane(newAddress()).inSlices(failing())).rejects.toThrow("late");
 });
 
-test("a thousand slow requests are never refused, and a modest connection beside more is not either", async () => {
+test("a thousand slow requests are never rejected, nor is a modest connection beside even more", async () => {
   const address = newAddress();
   const lane = new Lane(address);
   const add = (count: number): void => {

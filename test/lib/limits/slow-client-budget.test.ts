@@ -110,7 +110,7 @@ test("a download may pause for only ten seconds while another connection waits f
   expect([download.destroyed, onRoom.mock.calls.length]).toEqual([true, 1]);
 });
 
-test("while a client that holds less waits, a trickle keeps no room, but a quick download does", () => {
+test("while a client that holds less is waiting, a trickling download loses its room, but a quick one keeps it", () => {
   const all = [new Debtor("192.0.2.1", 25), new Debtor("192.0.2.2", 20)] as const;
   setInterval(() => {
     all[0].bytesRead += MB;

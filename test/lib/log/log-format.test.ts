@@ -77,7 +77,7 @@ test("JSON that is escaped for a terminal keeps its values", () => {
   );
 });
 
-test("a repeated warning is printed every 30 seconds, or after other news", () => {
+test("a repeated warning is printed every 30 seconds, or after a different message", () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   const line = prettyLine({ hasColor: false });
   const warns = (msg: string): boolean => line("warn", "main", msg) !== "";
@@ -88,7 +88,7 @@ test("a repeated warning is printed every 30 seconds, or after other news", () =
   expect(warns("a")).toBe(true);
 });
 
-test("the level debug shows the lines that a wording hides", () => {
+test("the debug level also shows the lines that the readable format hides", () => {
   let isDebug = false;
   const line = prettyLine({ hasColor: false, wording: () => "hidden", isDebug: () => isDebug });
   expect(line("info", "main", "detail")).toBe("");

@@ -8,7 +8,11 @@ const NAMES = ["a", "b", "c", "d"];
 
 export const endOf = (folder: string): string => folder.replace("/", "0");
 
-/** @param seen The last revision that the client saw for each key. @param value A unique value. */
+/**
+ * Draws a random call.
+ * @param seen The last revision that the client saw for each key.
+ * @param value A unique value.
+ */
 export function anyCall(
   random: Pick<Random, "below">,
   seen: ReadonlyMap<string, number>,

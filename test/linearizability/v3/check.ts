@@ -38,7 +38,8 @@ export interface Watched {
 }
 
 /**
- * @param happensAlone Recognizes changes that no client requested, such as a lease expiry.
+ * Checks the operations against the log and against real time.
+ * @param isUnrequested Recognizes changes that no client requested, such as a lease expiry.
  * @returns a description of the violation, if any.
  */
 export function checkOperations(
@@ -115,7 +116,7 @@ function checkAgainstLog(
   return undefined;
 }
 
-/** @returns a description of the first missing or unexpected event, if any. */
+/** Checks a watch's events against the log. Returns a description of the first missing or unexpected event, if any. */
 export function checkWatch({ watcher, from, prefix, events, until }: Watched, log: Log): string | undefined {
   const expected = log.flatMap((changes, at) => {
     const revision = at + FIRST_REVISION;

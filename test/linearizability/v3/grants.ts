@@ -112,7 +112,10 @@ function* currentRevision(): Generator<Step, number, StepResult> {
   }
 }
 
-/** @returns a description of the violation, if any. */
+/**
+ * Checks that the guest wrote only during grants, and was never rejected during one. Returns a description of the
+ * violation, if any.
+ */
 export function checkGrants(
   log: Log,
   grants: readonly Grant[],

@@ -35,7 +35,10 @@ export type Message =
 export const bytesOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));
 export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-/** @param lease The lease for puts, or 0n. */
+/**
+ * Converts a call to the simplest v3 request that expresses it.
+ * @param lease The lease for puts, or 0n.
+ */
 export function messageOf(
   { conditions, success, failure }: Call,
   isSerializable: boolean,

@@ -1,4 +1,4 @@
-/** Hashes: those of a real etcd, our own, and how many are computed. */
+/** Password hashes: compatibility with etcd's, caching, and the limits on concurrent checks. */
 
 import { expect, test } from "vitest";
 import { Lane } from "#lib/limits/scheduler.ts";

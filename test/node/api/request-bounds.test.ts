@@ -112,7 +112,7 @@ test("a transaction that would read more than 64 MiB is rejected before it write
   expect((await ask(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
 });
 
-/** The least processor time of several runs. Unlike elapsed time, it excludes the waits for a core. */
+/** Returns the lowest CPU time of several runs. Unlike elapsed time, it does not include waiting for a core. */
 function costOf(work: () => unknown): number {
   return Math.min(
     ...times(7, work).map((run) => {

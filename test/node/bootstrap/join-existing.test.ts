@@ -32,7 +32,7 @@ test("a joining member takes the IDs and member list from the running cluster, n
   expect(result).toEqual({ clusterId: 77n, memberId: 3n, members: MEMBERS });
   expect(client.asked[0]).toBe(`${A}/members`);
   expect(client.asked).not.toContain(`${C}/members`);
-  // It would wait for a quorum, which may need this member.
+  // The downgrade request would wait for a quorum, which may need this member.
   expect(client.asked.filter((asked) => asked.endsWith("/downgrade/enabled"))).toEqual([]);
 });
 

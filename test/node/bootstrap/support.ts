@@ -1,4 +1,4 @@
-/** Stand-ins for DNS and for members that can be asked. */
+/** Fakes for DNS and for the peers that a bootstrap queries. */
 
 import type { Member } from "#etcd/members/member.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
@@ -20,7 +20,9 @@ function dnsError(code: string): Error {
   return Object.assign(new Error(`query failed ${code}`), { code });
 }
 
-/** A zone: `_service._tcp.domain` to `target:port`, host to addresses. What is not in it does not exist. */
+/**
+ * Fakes a resolver that maps `_service._tcp.domain` to `target:port`, and hosts to addresses. Other names do not exist.
+ */
 export function zone(
   services: Readonly<Record<string, readonly string[]>>,
   hosts: Readonly<Record<string, readonly string[]>>,
@@ -60,7 +62,7 @@ export interface Running {
   readonly downgrade?: boolean;
 }
 
-/** Peer URLs of members that answer, with what they say. */
+/** Fakes a client for the members that run at these peer URLs. It records its requests in `asked`. */
 export function running(at: Readonly<Record<string, Running>>): ClusterClient & { readonly asked: string[] } {
   const asked: string[] = [];
   const answer = <T>(url: string, path: string, of: (found: Running) => T): Promise<T> => {

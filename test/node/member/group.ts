@@ -15,7 +15,7 @@ import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { copyOf, openV3 } from "#test/support/v3-state.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
-/** Milliseconds of a tick. */
+/** The length of a tick, in milliseconds. */
 export const TICK_MS = 100;
 export const ELECTION_TICKS = 10;
 
@@ -31,7 +31,7 @@ export const EMPTY: StoredState = {
   entries: [],
 };
 
-/** The stored state of a founding member. */
+/** Returns the stored state of a founding member. */
 export function founding(members: readonly Member[]): StoredState {
   const entries = foundingEntries(members);
   return { ...EMPTY, entries, hardState: { term: 1, vote: 0n, commit: entries.length } };
@@ -42,10 +42,10 @@ export class Node {
   readonly id: bigint;
   readonly options: ReplicaOptions;
   replica: Replica;
-  /** In the order in which they were given, but for those that are lists of messages or answers. */
+  /** The effects in the order in which they were emitted, except for those that carry messages or request outcomes. */
   readonly effects: Effect[] = [];
   readonly outcomes: Map<number, Outcome> = new Map();
-  /** Not yet durable. */
+  /** The writes that are not durable yet. */
   readonly writing: DiskWrite[] = [];
   /** The state on disk. */
   snapshot: Snapshot | undefined;
@@ -53,9 +53,12 @@ export class Node {
   entries: Entry[] = [];
   /** The committed part of the v3 database. */
   database: MemoryBackend;
-  /** Databases of snapshots, by index: all members have the same at an index. */
+  /**
+   * The databases of snapshots, by index. All members share this map, because they have the same data at the same
+   * index.
+   */
   readonly #databases: Map<number, MemoryBackend>;
-  /** False: writes stay in `writing` until `finishWrites`. */
+  /** If false, writes stay in `writing` until `finishWrites` is called. */
   isDiskFast = true;
   isUp = true;
 
@@ -70,7 +73,7 @@ export class Node {
     this.replica = new Replica(options);
   }
 
-  /** Starts again from what the disk has. */
+  /** Restarts the replica from the state on its disk. */
   restart(change: Partial<ReplicaOptions> = {}): void {
     const { snapshot, hardState, entries, options } = this;
     const after = entries.filter((entry) => entry.index > (snapshot?.index ?? 0));
@@ -88,7 +91,7 @@ export class Node {
     return this.effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
   }
 
-  /** @returns The messages to be sent. */
+  /** Performs the replica's pending effects, and returns the messages to send. */
   turn(): Message[] {
     const messages: Message[] = [];
     for (const effect of this.replica.takeEffects()) {
@@ -165,11 +168,11 @@ export class Group {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
   readonly nodes: Map<bigint, Node> = new Map();
-  /** On their way. */
+  /** The messages in transit. */
   wire: Message[] = [];
-  /** True for a message that is lost. */
+  /** Returns true for each message that should be lost. */
   loses: (m: Message) => boolean = () => false;
-  /** Versions that the members say they have, by id; 3.5.16 without. */
+  /** The version that each member reports, by ID. The default is 3.5.16. */
   readonly versions: Map<bigint, string> = new Map();
   readonly #databases = new Map<number, MemoryBackend>();
   #nowMs = 0;
@@ -236,7 +239,7 @@ export class Group {
     return [...this.nodes.values()].filter((node) => node !== leader && node.isUp);
   }
 
-  /** Lets everybody think and talk until nobody has anything to say. */
+  /** Runs all replicas and delivers their messages until none is left. */
   settle(): void {
     for (let round = 0; round < 200; round += 1) {
       let isQuiet = true;
@@ -269,7 +272,10 @@ export class Group {
     }
   }
 
-  /** Until somebody leads, everybody has said who it is, and the version is agreed on. */
+  /**
+   * Runs until there is a leader, every member has published its attributes, and the cluster version is decided.
+   * Returns the leader.
+   */
   ready(): Node {
     this.settle();
     for (let at = 0; at < 100; at += 1) {
@@ -281,7 +287,7 @@ export class Group {
     throw new Error("the group does not get ready");
   }
 
-  /** Proposes, and runs until it is answered. */
+  /** Proposes a request, and runs until it has an outcome. */
   propose(node: Node, request: Omit<Request, "id">): Outcome {
     const ticket = node.replica.requests.proposeV2(request);
     this.settle();

@@ -7,7 +7,7 @@ import { servePeers } from "../peer/support/handler.ts";
 import { NO_LEASES } from "../peer/support/leases.ts";
 import { listen } from "../peer/support/serve.ts";
 
-/** No test waits so long. */
+/** Longer than any test waits. */
 const FOREVER_MS = 600_000;
 
 test("a keep-alive forwarded to a frozen leader is retried as soon as the leader changes", async () => {

@@ -1,4 +1,4 @@
-/** A node's listeners by its listen URLs. */
+/** The listeners that a node opens for its listen URLs. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { connect } from "node:net";
@@ -20,7 +20,7 @@ import { nodeConfig } from "#test/support/node-config.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import type { Listener } from "#wire/server/listener.ts";
 
-/** Named, but not read here. */
+/** These tests never read the files, so they need not exist. */
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];
 
 function config(...flags: string[]): NodeConfig {

@@ -1,4 +1,4 @@
-/** A node's TLS by its flags, as a server and as a client, over real connections. */
+/** The TLS settings that a node derives from its flags, tested as server and as client over real connections. */
 import { once } from "node:events";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -27,7 +27,7 @@ async function open(
   return openTlsSide(which, nodeConfig(...flags), logger, options);
 }
 
-/** The flags of a peer side with this certificate. */
+/** Returns the peer TLS flags for this certificate. */
 const peer = ({ certFile, keyFile }: Issued, ...more: string[]): string[] => [
   `--peer-cert-file=${certFile}`,
   `--peer-key-file=${keyFile}`,
@@ -38,7 +38,7 @@ const trusting = ({ caFile }: TestAuthority): string => `--peer-trusted-ca-file=
 /** The server's greeting to accepted clients. */
 const HELLO = "let in";
 
-/** A server with this TLS. */
+/** Starts a server with these TLS settings. */
 async function serve(tls: ServerTls): Promise<{ readonly port: number; readonly refused: Promise<string> }> {
   const rejection = Promise.withResolvers<string>();
   const acceptor = new TlsAcceptor({

@@ -1,4 +1,4 @@
-/** Whole members in this process: real files, real sockets, on ports of their own. */
+/** Runs complete members in this process, with real files and real sockets. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -36,7 +36,7 @@ export class Lab {
   /** The member that is partitioned from the others. */
   #cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
 
-  /** A port, and a folder: where a member will be, with nobody there yet. */
+  /** Reserves a peer port and a data directory for a member, without starting it. */
   async place(name: string): Promise<Place> {
     const server = createServer((request, response) => {
       const { listener } = place;
@@ -53,7 +53,10 @@ export class Lab {
     return place;
   }
 
-  /** Starts the member of a place. @param flags More of them. */
+  /**
+   * Starts a member in a slot.
+   * @param flags Additional flags.
+   */
   async start(place: Place, how: Bootstrap, flags: readonly string[] = []): Promise<RunningNode> {
     const registry = new Registry();
     const node = await startNode({
@@ -71,7 +74,7 @@ export class Lab {
     return node;
   }
 
-  /** From now on nothing gets from the others to this member, nor from it to them; until `rejoin`. */
+  /** Partitions this member from the others in both directions, until `rejoin` is called. */
   isolate(place: Place, node: RunningNode): void {
     this.#cutOff = { place, id: formatId(node.port.memberId) };
     for (const { server } of this.#places) server.closeAllConnections();
@@ -104,7 +107,7 @@ type Bootstrap = (place: Place) => {
   readonly members: readonly Member[];
 };
 
-/** The members of a new cluster. */
+/** Returns a bootstrap function that founds a new cluster of these members. */
 export function newCluster(places: readonly Place[]): Bootstrap {
   const { id, members } = foundCluster(
     new Map(places.map(({ name, peerUrl }) => [name, [peerUrl]])),
@@ -117,7 +120,7 @@ export function newCluster(places: readonly Place[]): Bootstrap {
   };
 }
 
-/** A place in the cluster that `node` is a member of, which knows it already. */
+/** Returns a bootstrap function that joins the cluster of `node`. The new member must already have been added there. */
 export function joining(node: RunningNode): Bootstrap {
   return ({ peerUrl }) => {
     const { members, clusterId } = node.port;
@@ -139,7 +142,7 @@ function configOf({ name, peerUrl, dataDir }: Place, flags: readonly string[]): 
   return command.config;
 }
 
-/** Writes, and throws what the tree has against it. */
+/** Writes a v2 key, and throws the store's error if the write fails. */
 export async function write(node: RunningNode, key: string, value: string): Promise<void> {
   const result = await node.port.propose(put(`/1/${key}`, value));
   if (result instanceof V2Error) throw new Error(result.name);
@@ -150,7 +153,7 @@ export function read(node: RunningNode, key: string): string | undefined {
   return found instanceof V2Error ? undefined : found.node.value;
 }
 
-/** Waits until it is so, looking again and again; the test's own time limit ends it. */
+/** Polls until the condition holds. Only the test's own timeout ends the wait. */
 export async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 10));
 }

@@ -1,4 +1,4 @@
-/** Whole members: started, stopped, started again, joined and removed; on real files, and over real sockets. */
+/** Starts, stops, restarts, adds and removes complete members, with real files and real sockets. */
 import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
@@ -82,7 +82,7 @@ describe("one member", () => {
     await again.ready;
     expect(again.port).toMatchObject({ memberId, clusterId, clusterVersion: "3.5.0" });
     expect(read(again, "foo")).toBe("bar");
-    // It has published itself again.
+    // The index grew by one, because the member published its attributes again.
     expect(again.port.store.index).toBe(index + 1);
   });
 
@@ -136,7 +136,7 @@ describe("one member", () => {
     );
   });
 
-  test("refuses to bootstrap over a database whose WAL is missing, on every attempt", async () => {
+  test("does not bootstrap over a database whose WAL is missing, on any attempt", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -214,7 +214,7 @@ describe("a cluster", () => {
     await old.stop();
     const others = nodes.filter((node) => node !== old);
     const next = leaderOf(others);
-    // Handed over, not missed: the next leader was there before the old one had gone.
+    // The term grew by exactly one, because the leader transferred its leadership before it stopped.
     expect(next.port.term).toBe(term + 1);
     await write(next, "after", "v");
     await until(() => others.every((node) => read(node, "after") === "v"));

@@ -1,4 +1,7 @@
-/** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
+/**
+ * v3 requests through complete replicas: every member applies them once and identically, and the member that received
+ * them responds.
+ */
 import { expect, test } from "vitest";
 import { addedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
@@ -138,7 +141,7 @@ test("a member that lags gets leases and keys with the snapshot", () => {
   expect(slow.saw("resetPeers")).toHaveLength(1);
   expectEqual(group);
   expect(slow.replica.v3.lessor.keysOf(7n)).toHaveLength(40);
-  // It lasts over a restart, and what comes then is applied upon it.
+  // The snapshot survives a restart, and later entries are applied on top of it.
   slow.restart();
   ask(group, leader, "deleteRange", newDeleteRangeRequest({ key: bytesOfLatin1("k7") }));
   group.tick(5);
@@ -196,7 +199,7 @@ test("a new leader restarts each lease's TTL, and the old leader stops being the
 test("a member that exceeds its quota raises the NOSPACE alarm before it returns the error", () => {
   const group = new Group();
   const leader = group.ready();
-  // Beyond the quota of openV3.
+  // These puts exceed the quota that `openV3` sets.
   const outcomes = Array.from({ length: 12 }, (_, at) =>
     ask(group, leader, "put", put(`k${at}`, "v".repeat(99_000))),
   );

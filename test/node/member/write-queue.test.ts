@@ -23,7 +23,7 @@ const order = (commit: number, extra: Partial<DiskWrite> = {}): DiskWrite => ({
   ...extra,
 });
 
-/** A step that was begun, and waits to be finished. */
+/** A disk operation that has started, and waits for the test to finish it. */
 interface Step {
   readonly name: string;
   readonly finish: () => void;
@@ -67,7 +67,7 @@ class Bench {
     return this.steps.map(({ name }) => name);
   }
 
-  /** Finishes the oldest step, and lets what follows from it happen. */
+  /** Finishes the oldest step, and lets the work that was waiting for it run. */
   async finish(error?: Error): Promise<void> {
     const step = this.steps.shift();
     if (step === undefined) throw new Error("nothing is under way");

@@ -37,7 +37,7 @@ function clusterOf(...members: readonly Member[]): { cluster: Cluster; store: Tr
   return { cluster, store };
 }
 
-/** `/0` as a list of paths with their values. */
+/** Returns the paths and values below `/0`. */
 function keysOf(store: TreeStore): Record<string, string> {
   const saved = utf8Decode(store.save());
   const files = [

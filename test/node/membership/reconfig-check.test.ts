@@ -1,11 +1,11 @@
-/** The rules of `--strict-reconfig-check` (identity facts of etcd 3.4 and 3.5, `mayAddMember` and its like). */
+/** The rules of `--strict-reconfig-check`, as in `mayAddMember` and the related functions of etcd 3.4 and 3.5. */
 import { describe, expect, test } from "vitest";
 import type { Member } from "#etcd/members/member.ts";
 import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "#node/membership/reconfig-check.ts";
 
 /**
- * `1 2 3- 4? 5l`: members; `-` has no connection, `~` one for exactly 5 s, `?` has not started, `l` is a learner.
- * The member that is asked is the first.
+ * Parses a list of members such as `1 2 3- 4? 5l`. The suffix `-` means not connected, `~` connected for exactly 5 s,
+ * `?` not started, and `l` a learner. The first member is the one that runs the check.
  */
 function healthOf(text: string): ClusterHealth {
   const words = text.split(" ");

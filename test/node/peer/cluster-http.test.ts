@@ -8,7 +8,7 @@ const OPTIONS = { tls: undefined, timeoutMs: 10_000 };
 const MEMBER =
   '{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}';
 
-/** The URL of a member that answers so. */
+/** Starts a fake member with this request handler, and returns its URL. */
 async function served(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${await listen(createServer(listener))}`;
 }

@@ -10,7 +10,7 @@ import { listen } from "./support/serve.ts";
 
 const OPTIONS = { tls: undefined, timeoutMs: 5_000 };
 
-/** With GET, nothing says that there is a body. */
+/** A GET request needs an explicit Content-Length, or the server would not expect a body. */
 const lengthOf = (body: Uint8Array): { readonly "Content-Length": string } => ({
   "Content-Length": String(body.length),
 });

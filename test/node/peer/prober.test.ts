@@ -12,7 +12,7 @@ interface Probed {
   readonly sockets: Socket[];
 }
 
-/** A member whose only peer answers probes with this. */
+/** Starts a member whose only peer responds to probes with this body. */
 async function probing(body: () => string): Promise<Probed> {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());

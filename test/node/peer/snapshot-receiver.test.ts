@@ -1,4 +1,4 @@
-/** The bounds of what comes in; the rest is tested with its sender. */
+/** The limits on incoming snapshots. snapshot-sender.test.ts covers the rest of the receiver. */
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -16,7 +16,7 @@ import { Recorder } from "./support/wire.ts";
 const snapshot = { index: 7, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };
 const FRAME = frameOf(new MessageEncoder(), message(MessageType.snap, 3n, 1n, 2, { snapshot }));
 
-/** A receiver that takes databases of 1 MiB at the most. */
+/** Starts a receiver that accepts databases of at most 1 MiB. */
 async function receiving(sink: Recorder): Promise<{ readonly port: number; readonly begun: () => number }> {
   let begun = 0;
   const local = new TransportContext({

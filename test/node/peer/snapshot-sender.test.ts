@@ -43,7 +43,7 @@ test("the snapshot request starts only when the database's first chunk is ready"
   const [one, two] = await openPair();
   let waiting = Number.NaN;
   async function* large(): AsyncGenerator<Uint8Array> {
-    // What was sent before has come by then.
+    // After this round trip, anything that was sent earlier has arrived.
     await connected(one, two);
     waiting = two.stats.counters(1n).snapshotReceiveInflights;
     yield new Uint8Array(10);

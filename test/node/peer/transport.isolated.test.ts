@@ -13,7 +13,9 @@ import { append, connected, heartbeat, openPair, openWire } from "./support/wire
 const KIB = 1024;
 const MIB = KIB * KIB;
 
-/** But for those by which `openPair` finds out that there is a connection: the last of them may come late. */
+/**
+ * Returns the delivered appends, except for the connectivity probes of `openPair`, the last of which may arrive late.
+ */
 function appendsIn(delivered: readonly Message[]): Message[] {
   return delivered.filter(({ type, index }) => type === MessageType.app && index > 0);
 }
@@ -106,7 +108,7 @@ test("a peer with invalid URLs connects once its URLs are updated", async () => 
 
 test("a peer's second stream request replaces its first stream", async () => {
   const one = await openWire(1n);
-  // Asks for streams, but never answers: its port is closed.
+  // Member 3 requests streams but serves none, because its port is closed.
   one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
   const first = await open(one, "GET", "/raft/stream/message/3");
   const closed = new Promise((resolve) => first.on("close", resolve));
@@ -122,7 +124,7 @@ test("a peer's second stream request replaces its first stream", async () => {
 test("without streams, messages go by POST, and lost messages are reported", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
-  // Two does not know one as a peer: it gives no stream, but takes requests.
+  // `two` does not know `one` as a peer, so it serves no stream, but it accepts POST requests.
   one.transport.addPeer(2n, [two.url]);
   one.transport.send([heartbeat(one, two), append(one, two, 3)]);
   await two.sink.until("both", () => two.sink.delivered.length === 2);
@@ -185,9 +187,10 @@ test.for([1, 500])(
     const before = process.memoryUsage().arrayBuffers;
     for (let i = 0; i < 2_000; i += count)
       one.transport.send(Array.from({ length: count }, (_, at) => ({ ...data, index: i + at })));
-    // 64 MiB wait at the most, as references to one entry; what is given to the connection is a copy.
+    // At most 64 MiB are queued, all as references to one entry. Only the bytes that are written to the connection are
+    // copied.
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * MIB);
-    // Once for what was dropped, once for what was lost with the connection.
+    // The peer is reported once for the dropped messages, and once for those that were lost with the connection.
     await one.sink.until("its loss", () => one.sink.unreachable.length >= 2);
     await new Promise((resolve) => {
       deaf.on("close", resolve);

@@ -6,7 +6,7 @@ test("UrlPicker moves to the next URL when the current one fails, and wraps arou
   expect(picker.pick()).toBe("a");
   picker.unreachable("a");
   expect(picker.pick()).toBe("b");
-  // Somebody else who began with it fails later.
+  // Another request that also used "a" fails later, which must not advance the picker again.
   picker.unreachable("a");
   expect(picker.pick()).toBe("b");
   picker.unreachable("b");

@@ -1,4 +1,4 @@
-/** The order of members, and those that are passed over. */
+/** The order in which the proxy tries members, and which members it skips. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { Endpoints, type EndpointsOptions } from "#node/proxy/endpoints.ts";
@@ -12,7 +12,7 @@ afterEach(() => {
 
 const M = ["http://10.0.0.1:1", "http://10.0.0.2:1", "http://10.0.0.3:1"];
 
-/** A cluster that answers what `urls` holds. */
+/** Opens the endpoints of a fake cluster, which reports the client URLs in `urls`. */
 async function open(options: Partial<EndpointsOptions> = {}): Promise<{
   endpoints: Endpoints;
   asked: () => number;

@@ -202,7 +202,7 @@ describe("the proxy", () => {
       socket.on("error", () => undefined);
       socket.on("data", () => {
         requests++;
-        // Gone when the second request arrives on it, as if it had been closed at that moment.
+        // Reset the connection when its second request arrives, as if the member had closed it at that moment.
         if (requests === 2) socket.resetAndDestroy();
         else socket.write("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\ngot");
       });

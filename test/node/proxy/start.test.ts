@@ -1,4 +1,4 @@
-/** A whole proxy: what it finds, remembers and forgets, and how it stops. */
+/** A complete proxy: how it finds and remembers members, and how it stops. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ import { deadUrl, exchange, type FakeMember, openMember } from "./support.ts";
 interface Started extends Proxy {
   readonly dataDir: string;
   readonly lines: string[];
-  /** How often the flags were asked who the members are. */
+  /** How often the proxy has looked up its peer URLs from its flags. */
   readonly asked: () => number;
 }
 
@@ -44,7 +44,7 @@ async function start(
   return { ...proxy, dataDir, lines, asked: () => asked };
 }
 
-/** A cluster of one: its one URL is for peers and for clients. */
+/** Opens a fake single-member cluster that uses one URL for both peers and clients. */
 async function openCluster(answer = "got"): Promise<FakeMember> {
   const member: FakeMember = await openMember((incoming, outgoing) => {
     if (incoming.url !== "/members") {

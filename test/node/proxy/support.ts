@@ -1,4 +1,4 @@
-/** Members that answer as the test wants, and a proxy in front of them. */
+/** Fake members whose responses the test chooses, and a proxy in front of them. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
@@ -48,7 +48,7 @@ export async function openMember(
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, server, seen, sockets };
 }
 
-/** Nobody listens there. */
+/** Returns a URL at which nothing listens. */
 export async function deadUrl(): Promise<string> {
   return `http://127.0.0.1:${await freePort()}`;
 }

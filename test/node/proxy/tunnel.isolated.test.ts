@@ -1,4 +1,4 @@
-/** HTTP/2 goes to a member byte by byte. */
+/** The proxy tunnels HTTP/2 connections to a member as raw bytes. */
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -15,7 +15,7 @@ async function openHttp2Member(): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** A member that tells of its connections and does nothing. */
+/** Opens a member that only accepts connections, and reports the first one. */
 async function openRawMember(): Promise<{ readonly url: string; readonly accepted: Promise<Socket> }> {
   const server = createServer();
   const accepted = new Promise<Socket>((resolve) => server.once("connection", resolve));
@@ -90,7 +90,7 @@ test("a tunnel applies back-pressure when the member does not read", async () =>
   await new Promise((resolve) => {
     setTimeout(resolve, 200);
   });
-  // The rest of what was taken is with the kernel.
+  // The bytes that were accepted are in the kernel's socket buffers.
   expect(left).toBeGreaterThan(total / 2);
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * 1024 * 1024);
   let received = 0;

@@ -15,7 +15,7 @@ import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";
 /** More than the time between the leader's version checks. */
 const CHECK_TICKS = 45;
 
-/** A following leader, and its only neighbour. */
+/** A leader that follows the versions of its neighbours, and its only neighbour. */
 class Pair {
   readonly #peerVersions = new Map<bigint, string>();
   readonly group = new Group({

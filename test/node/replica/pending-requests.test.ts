@@ -66,7 +66,7 @@ test("takeExpired returns the same requests as a full scan", () => {
       for (const each of steps) {
         if ("add" in each) {
           ticket += 1;
-          // Most have the same time to live, as in a node.
+          // Most requests have the same timeout, as in a real node.
           const deadline = now + (each.add > 20 ? 25 : each.add);
           requests.add(pending(ticket, deadline, Uint8Array.of(ticket)));
           model.set(ticket, deadline);

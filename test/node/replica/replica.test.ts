@@ -331,7 +331,7 @@ describe("a v2 key with a TTL", () => {
     expect(valueAt(group.leader, "/1/a")).toBe("1");
     group.tick(7);
     for (const node of group.nodes.values()) expect(valueAt(node, "/1/a")).toBeUndefined();
-    // One entry each half second, and none when nothing is left to expire.
+    // The leader proposes one entry every half second, and none when nothing is left to expire.
     const { applied } = group.leader.replica;
     expect(applied - before).toBeLessThanOrEqual(4);
     group.tick(10);
@@ -467,7 +467,7 @@ describe("the membership", () => {
     leader.replica.step(message(MessageType.appResp, gone.id, leader.id, term + 5, { index: 1 }));
     expect(leader.turn().filter(({ to }) => to === gone.id)).toEqual([]);
     expect(leader.replica.term).toBe(term);
-    // Started again, it finds out by itself.
+    // After a restart, the member detects its removal by itself.
     gone.restart();
     gone.effects.length = 0;
     group.settle();
@@ -610,7 +610,7 @@ describe("publishing a member's attributes", () => {
     const leader = group.node(0);
     const name = "m2";
     leader.replica.campaign();
-    // More than a member may have to catch up with and still take requests.
+    // This backlog is so large that a member rejects requests until it has caught up.
     for (let count = 0; count < 6000; count++) leader.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     const change = add(name);
@@ -640,7 +640,7 @@ describe("publishing a member's attributes", () => {
     leader.replica.requests.proposeConfChange(change);
     group.settle();
     const joining = group.start({ id: change.nodeId, name: "m2" }, EMPTY, leader.replica.cluster.members);
-    // It knows who leads, and says who it is, before it gets anything.
+    // The new member learns who leads, and publishes its attributes, before it receives any entries.
     group.loses = ({ type, to }) =>
       to === joining.id && (type === MessageType.app || type === MessageType.snap);
     group.tick(5);

@@ -115,7 +115,7 @@ test("a member slightly behind catches up from the log, one far behind from a fr
   expectEqual(group);
   const [reset] = slow.saw("resetPeers");
   expect(reset?.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2", "m3"]);
-  // Not the one that was kept: that was made before the last writes.
+  // The member gets a fresh snapshot, because the saved one predates the last writes.
   expect(reset?.index).toBeGreaterThan(kept);
   expect(slow.snapshot?.index).toBe(reset?.index);
   // The received snapshot survives a restart.
@@ -200,7 +200,7 @@ test("the log is not compacted while a snapshot is in flight", () => {
   group.tick(5);
   expectEqual(group);
   expect(slow.saw("resetPeers")).toEqual([]);
-  // And is cut as soon as it has arrived.
+  // The log is compacted as soon as the snapshot has arrived.
   slow.isUp = false;
   inFlight.snapshotsInFlight = 0;
   write(group, 1);

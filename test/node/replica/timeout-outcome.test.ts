@@ -10,7 +10,7 @@ interface Row {
   readonly what: string;
   readonly leader: bigint;
   readonly electedAt?: number;
-  /** By id: since when it is connected. */
+  /** The time since which each member has been connected, by ID. */
   readonly since?: Readonly<Record<string, number>>;
   readonly size?: number;
   readonly says: string;

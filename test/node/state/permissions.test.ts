@@ -161,7 +161,7 @@ test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
   };
   expect(applied(otherBranch)).toBe(whenApplied);
   expect(proposed(otherBranch)).toBe(whenProposed);
-  // There may be more that is not checked when applied, with nothing wrong in it.
+  // If the two verdicts differ, the transaction must be flagged. It may also be flagged when they agree.
   expect(whenApplied === whenProposed || isBeyondApplied(command)).toBe(true);
 });
 

@@ -145,7 +145,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: step("authRoleGet", fc.record({ role })) },
 );
 
-/** By whom, as the member that is asked knows them; sometimes it is not up to date. */
+/** The caller as the serving member sees it. Its auth revision is sometimes out of date. */
 const asker = fc.record({
   username: fc.constantFrom("", "root", "root", "alice", "bob", "eve"),
   isLate: rarely,
@@ -168,7 +168,7 @@ function isAfterwards(asked: Member, { txn: request }: InternalRaftRequest, erro
   );
 }
 
-/** With auth enabled, so that permissions matter from the first. Alice may put in [a, c), and read `a` alone. */
+/** These steps enable auth, so that permissions matter from the start. Alice may put in [a, c), and read only `a`. */
 const USERS: readonly Step[] = [
   ["authUserAdd", { name: "root", password: "", hashedPassword: "aGFzaA==", options: undefined }],
   ["authUserAdd", { name: "alice", password: "", hashedPassword: "aGFzaA==", options: undefined }],

@@ -131,7 +131,7 @@ test("membership commands are passed on, and unknown ones are reported", () => {
     command: { kind: "clusterVersionSet", request },
   });
   expect(member.apply(newInternalRaftRequest(), {})).toEqual({ type: "unknown" });
-  // Of several the first counts in etcd's order.
+  // If a request has several commands, the first one in etcd's order is used.
   const both = newInternalRaftRequest({
     put: put("a"),
     deleteRange: newDeleteRangeRequest(),
@@ -264,9 +264,9 @@ test("permissions are still checked while an alarm is active", () => {
   });
 });
 
-// --- transactions whose reads fail on the member that is asked, while the others leave them out ---
+// Transactions whose reads fail on the serving member, while the other members skip those reads.
 
-/** Puts `a`, and reads what makes trouble. */
+/** Builds a transaction with the given range, which is meant to fail, and a put of `a`. */
 const putAndRead = (read: ReturnType<typeof rangeOf>): TxnRequest =>
   newTxnRequest({ success: [newRequestOp({ requestRange: read }), newRequestOp({ requestPut: put("a") })] });
 

@@ -16,7 +16,7 @@ async function folderWith(filling: (backend: Backend) => void): Promise<string> 
   return folder;
 }
 
-test("exportForEtcd writes the equivalent bbolt file, and refuses to overwrite a newer one", async () => {
+test("exportForEtcd writes the equivalent bbolt file, and does not overwrite a newer one", async () => {
   const folder = await folderWith(fill(3000, 3100));
   const path = join(folder, "db");
   const expected = await bboltOf(fill(3000, 3100));

@@ -55,13 +55,13 @@ test.each([
   async ({ compact, revision, counted }) => {
     const expected = hashOfAll(HISTORY.filter(([main]) => counted.includes(main)));
     expect(await hashKv(HISTORY, revision, compact)).toBe(expected);
-    // The same where what was compacted is removed already.
+    // The hash is the same once the compacted revisions have been removed.
     const removed = HISTORY.filter(([main]) => main > compact || keptByCompaction(main, compact));
     expect(await hashKv(removed, revision, compact)).toBe(expected);
   },
 );
 
-/** The newest of its key up to there, and no older tombstone. */
+/** A compaction keeps each key's newest revision up to the compact revision, unless that is an older tombstone. */
 function keptByCompaction(main: number, compact: number, history = HISTORY): boolean {
   const [, key, value] = history.find(([each]) => each === main) ?? [0, ""];
   const newer = history.some(([each, other]) => other === key && each > main && each <= compact);

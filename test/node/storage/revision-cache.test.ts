@@ -13,7 +13,7 @@ test("the revision cache keeps all unwritten revisions, and evicts written ones 
   expect(ids(recent, 0, 0)).toHaveLength(100);
   recent.written(50);
   for (let main = 101; main <= 200; main += 1) recent.add(main, 0, false, bytes(1000));
-  // The file lacks the last of the older half.
+  // The last revision of the older half has not been written to the file yet.
   recent.written(100);
   expect(recent.get(1, 0)).toBeDefined();
   recent.written(101);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { checkSnapshotHash, withHash } from "#node/storage/snapshot-file.ts";
 import { snapFolder } from "./support/files.ts";
 
-/** The file of these chunks with their hash, after `change`. */
+/** Writes the chunks and their hash to a file, after applying `change` to the bytes. */
 function saved(change: (bytes: Buffer) => Buffer = (bytes) => bytes): string {
   const path = join(snapFolder(), "saved");
   const chunks = [Buffer.alloc(4096, 1), Buffer.alloc(8192, 2)];

@@ -1,4 +1,4 @@
-/** Members of a group with their storage and the messages between them, moved step by step. */
+/** The members of a Raft group, with their storage and the messages between them. Scripts advance them step by step. */
 import { must } from "#lib/assert.ts";
 import type { ConfState } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
@@ -20,9 +20,9 @@ import { type DeliveryResult, RawNode } from "#raft/raw-node.ts";
 import { describeMessage, describeReady } from "../support/script-text.ts";
 import type { Output } from "./output.ts";
 
-/** Gives always the newest snapshot of the state machine, whatever was compacted. */
+/** Always returns the newest snapshot of the state machine, regardless of what was compacted. */
 class HistoryStorage extends MemoryStorage {
-  /** The state machine after each entry applied: it appends the data of all entries. */
+  /** A snapshot of the state machine after each applied entry. The state is the concatenated data of all entries. */
   readonly history: Snapshot[];
 
   constructor(first: Snapshot) {
@@ -71,14 +71,14 @@ export const REFUSALS: Readonly<Record<DeliveryResult, string | undefined>> = {
 export class Group {
   readonly members: Member[] = [];
   readonly output: Output;
-  /** Under way between members, in the order they were sent. */
+  /** The messages in transit, in the order in which they were sent. */
   #messages: Message[] = [];
 
   constructor(output: Output) {
     this.output = output;
   }
 
-  /** Adds a member that starts from this snapshot; from nothing, where its index is 0. */
+  /** Adds a member that starts from this snapshot, or with an empty log if the snapshot's index is 0. */
   add(config: Omit<RaftConfig, "id" | "storage" | "logger">, snapshot: Snapshot): void {
     const storage = new HistoryStorage(snapshot);
     if (snapshot.index > 0) storage.applySnapshot(snapshot);
@@ -92,7 +92,7 @@ export class Group {
     this.#messages.push(message);
   }
 
-  /** Takes a `Ready` and does all of it; with asynchronous storage writes, only sends its messages. */
+  /** Handles one `Ready` completely. With asynchronous storage writes, it only sends the messages. */
   processReady(member: Member): void {
     const { node, config } = member;
     const ready = node.ready();
@@ -130,7 +130,7 @@ export class Group {
     this.#respond(work);
   }
 
-  /** @returns How many messages were delivered to `to`, or dropped. Messages within a machine are never dropped. */
+  /** Delivers or drops the messages for `to`, and returns their number. Messages within a machine are never dropped. */
   deliver(to: NodeId, type: MessageType | undefined, drop: boolean): number {
     const isMeant = (m: Message): boolean =>
       m.to === to && (type === undefined || m.type === type) && !(drop && isWithinMachine(m));
@@ -145,7 +145,7 @@ export class Group {
     return meant.length;
   }
 
-  /** Lets these members do all they can do, and exchange messages, until nothing is left to do. */
+  /** Lets these members process their work and exchange messages until nothing is left to do. */
   stabilize(members: readonly Member[]): void {
     for (let isDone = false; !isDone; ) {
       isDone = true;

@@ -15,7 +15,7 @@ export class Output {
     error: (text) => this.#log("ERROR", text),
   };
 
-  /** At level NONE nothing is printed, except what went wrong. */
+  /** At level NONE, only errors are printed. */
   get isQuiet(): boolean {
     return this.#level === "NONE";
   }
@@ -35,7 +35,7 @@ export class Output {
     return text;
   }
 
-  /** Prints what `act` prints two places to the right. */
+  /** Indents the output of `act` by two spaces. */
   indented(act: () => void): void {
     const before = this.#text;
     this.#text = "";
@@ -48,7 +48,7 @@ export class Output {
     }
   }
 
-  /** @returns The level there was. */
+  /** Sets the log level, and returns the previous one. */
   setLevel(name: string): string {
     const level = LEVELS.find((each) => each === name.toUpperCase());
     if (level === undefined) throw new Error(`log levels must be either of [${LEVELS.join(" ")}]`);

@@ -6,8 +6,8 @@ import { type Directive, type Environment, valueOf } from "./datadriven.ts";
 import { parseChanges } from "./script-text.ts";
 
 /**
- * Changes of a configuration that begins empty: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with the
- * changes as input. The log's last index counts the commands, so that a member's `next` shows when it was added.
+ * Runs changes on a configuration that starts empty: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with
+ * the changes as input. The log's last index counts the commands, so that a member's `next` shows when it was added.
  */
 export const confchangeEnvironment: Environment = {
   name: "confchange",

@@ -29,12 +29,12 @@ export interface Directive {
 /** Runs one command and returns its output; a missing newline at the end is added. */
 export type Execute = (directive: Directive) => string;
 
-/** A kind of scripts, and what runs them. */
+/** A kind of script, and the code that runs it. */
 export interface Environment {
   /** Also the name of the folder with the scripts of this kind. */
   readonly name: string;
   readonly commands: readonly string[];
-  /** A fresh state, for one script. */
+  /** Creates a fresh state for one script. */
   start(): Execute;
 }
 
@@ -51,7 +51,7 @@ export interface Script {
   readonly tail: string;
 }
 
-/** A command whose output was another. */
+/** A command whose output differs from the expected one. */
 export interface Difference {
   readonly directive: Directive;
   readonly expected: string;
@@ -59,14 +59,14 @@ export interface Difference {
 }
 
 export interface Run {
-  /** The script's text with the outputs that there were: equal to the original if all went as it says. */
+  /** The script's text with the actual outputs. It equals the original if every output was as expected. */
   readonly text: string;
   readonly differences: readonly Difference[];
 }
 
 const SEPARATOR = "----";
 
-/** @throws Error with file and line where the text is not in the format. */
+/** Parses a script. @throws Error with the file and line if the text is malformed. */
 export function parseScript(name: string, text: string): Script {
   const lines = text.split(/(?<=\n)/);
   const steps: Step[] = [];
@@ -101,7 +101,7 @@ export function parseScript(name: string, text: string): Script {
   return { steps, tail: head };
 }
 
-/** The output that begins at line `from`, and the line after it. */
+/** Reads the output that begins at line `from`. Returns it with the number of the line after it. */
 function readOutput(lines: readonly string[], from: number, position: string): [output: string, end: number] {
   const is = (at: number): boolean => lines[at]?.replace(/\n$/, "") === SEPARATOR;
   let end = from;
@@ -140,7 +140,7 @@ function parseArgs(text: string, position: string): Arg[] {
   return args;
 }
 
-/** The parts of the list in parentheses that `text` begins with; a part may itself have commas in parentheses. */
+/** Splits the parenthesized list at the start of `text`. An item may itself contain commas inside parentheses. */
 function splitList(text: string, position: string): string[] {
   const parts: string[] = [];
   let depth = 0;
@@ -158,7 +158,7 @@ function splitList(text: string, position: string): string[] {
   throw new Error(`${position}: a parenthesis is not closed: ${text}`);
 }
 
-/** The one value of an argument, or undefined where it is absent. */
+/** Returns the single value of an argument, or undefined if the argument is absent. */
 export function valueOf(directive: Directive, key: string): string | undefined {
   const arg = directive.args.find((each) => each.key === key);
   if (arg === undefined) return undefined;
@@ -168,7 +168,7 @@ export function valueOf(directive: Directive, key: string): string | undefined {
 
 /**
  * Runs a script in the environment that knows its first command.
- * @throws Error with file and line, where a command is unknown or fails.
+ * @throws Error with the file and line if a command is unknown or fails.
  */
 export function runScript(name: string, text: string, environments: readonly Environment[]): Run {
   const script = parseScript(name, text);

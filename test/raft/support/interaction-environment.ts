@@ -149,8 +149,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 };
 
 /**
- * Groups of members, message by message. Members are numbered from 1 in the order they are added; `read-index` and
- * `report-snapshot` are commands of ours, all others are the reference's.
+ * Runs groups of members message by message. Members are numbered from 1 in the order in which they are added. The
+ * commands `read-index` and `report-snapshot` are our own, and all others come from etcd-io/raft.
  */
 export const interactionEnvironment: Environment = {
   name: "interaction",

@@ -1,4 +1,4 @@
-/** Members for tests: made from what is stored, and groups of them whose messages travel at once. */
+/** Raft members for tests, created from stored state, and groups of them whose messages are delivered instantly. */
 import { must } from "#lib/assert.ts";
 import { type ConfChange, EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { confChangeIn } from "#raft/conf-entry.ts";
@@ -23,7 +23,7 @@ import { SILENT } from "./silent-logger.ts";
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
-/** Entries from index 1 on, with these terms. */
+/** Builds entries with these terms, from index 1 on. */
 export function entriesOf(...terms: readonly number[]): Entry[] {
   return terms.map((term, at) => ({ type: EntryType.normal, term, index: at + 1, data: NO_BYTES }));
 }
@@ -48,7 +48,9 @@ export function storageOf({ voters = THREE, learners = [], terms = [], hardState
   return storage;
 }
 
-/** Ten ticks to an election, one to a heartbeat, nothing random, no limits. */
+/**
+ * Builds a configuration with an election timeout of ten ticks, a heartbeat at every tick, no randomness and no limits.
+ */
 export function configOf(
   id: NodeId,
   storage: MemoryStorage,
@@ -78,7 +80,7 @@ export function configOf(
   };
 }
 
-/** One member with its storage, all of whose wishes are granted at once. */
+/** One member with its storage. Its writes and applies complete immediately. */
 export class Member {
   readonly storage: MemoryStorage;
   readonly node: RawNode;
@@ -102,7 +104,7 @@ export class Member {
     return this.node.step(message(type, from, this.node.raft.id, term, fields));
   }
 
-  /** Does all there is to do. @returns What is to be sent. */
+  /** Handles all pending work, and returns the messages to send. */
   work(): Message[] {
     const messages: Message[] = [];
     while (this.node.hasReady()) {
@@ -118,7 +120,7 @@ export class Member {
     for (let left = count; left > 0; left -= 1) this.node.tick();
   }
 
-  /** Makes this member leader by the votes of `voters`, who are not asked. The messages of it are lost. */
+  /** Makes this member the leader by faking the votes of `voters`. The messages of the election are discarded. */
   elect(...voters: readonly NodeId[]): this {
     const { raft } = this.node;
     this.node.campaign();
@@ -150,10 +152,10 @@ export class Member {
   }
 }
 
-/** Members between whom messages travel at once, unless the network loses them. */
+/** A group whose messages are delivered instantly, unless `loses` drops them. */
 export class Group {
   readonly members = new Map<NodeId, Member>();
-  /** Which messages are lost. */
+  /** Returns true for each message that should be lost. */
   loses: (m: Message) => boolean = () => false;
 
   constructor(ids: readonly NodeId[], stored: Stored = {}, overrides: Partial<RaftConfig> = {}) {
@@ -164,7 +166,7 @@ export class Group {
     return must(this.members.get(id), () => `no member ${id}`);
   }
 
-  /** Cuts these members off from all others; nobody is cut off without any. */
+  /** Partitions these members from all others. Calling it without any IDs heals the partition. */
   isolate(...ids: readonly NodeId[]): void {
     this.loses = (m) => ids.includes(m.from) !== ids.includes(m.to);
   }

@@ -2,8 +2,9 @@ import { jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteRe
 import type { Directive, Environment } from "./datadriven.ts";
 
 /**
- * The quorum calculus: `committed` and `vote`, for the voters `cfg`, joint with `cfgj` where it is given (`zero`: with
- * none). `idx` and `votes` are theirs in the order in which voters are first named; `_` is one not heard of.
+ * Runs the quorum commands `committed` and `vote`. `cfg` lists the voters, and `cfgj` the other half of a joint
+ * configuration (`zero` for an empty half). `idx` and `votes` have one value per voter, in the order in which the
+ * voters are first named, with `_` for a voter that has not responded.
  */
 export const quorumEnvironment: Environment = {
   name: "quorum",

@@ -1,4 +1,4 @@
-/** Where scripts are, and how a file of them is run. */
+/** Finds and runs script files. */
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type Environment, type Run, runScript } from "./datadriven.ts";
@@ -8,10 +8,10 @@ const ROOT = join(import.meta.dirname, "../../..");
 /** Our own scripts, a folder for each environment. */
 export const OWN_SCRIPTS = join(import.meta.dirname, "../scripts");
 
-/** The reference's scripts, in folders of the same names: beside the repository, or absent. */
+/** The scripts of etcd-io/raft, in folders with the same names. They are optional, and lie outside the repository. */
 export const REFERENCE_SCRIPTS = join(ROOT, "../shared/raft-testdata");
 
-/** Said where the reference's scripts would have run. */
+/** The message that is shown instead if the reference scripts are missing. */
 export const REFERENCE_ABSENT =
   "the reference's scripts (../shared/raft-testdata) are absent: ours alone run";
 
@@ -24,7 +24,10 @@ export function scriptsIn(folder: string): string[] {
     .map((file) => join(folder, file));
 }
 
-/** Runs a file. With UPDATE=1 a script of our own is rewritten to what it printed: commit only what you can explain. */
+/**
+ * Runs a file. With UPDATE=1, one of our own scripts is rewritten with its actual output. Only commit changes that you
+ * can explain.
+ */
 export function runFile(file: string, environments: readonly Environment[]): Run {
   const text = readFileSync(file, "utf8");
   const run = runScript(relative(ROOT, file), text, environments);

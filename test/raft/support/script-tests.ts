@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { Environment } from "./datadriven.ts";
 import { hasReference, OWN_SCRIPTS, REFERENCE_SCRIPTS, runFile, scriptsIn } from "./script-files.ts";
 
-/** A test for each of our own and of the reference's scripts of this environment. */
+/** Declares a test for each script of this environment, both our own and those of etcd-io/raft. */
 export function testScripts(environment: Environment): void {
   const scripts = (folder: string): { name: string; file: string }[] =>
     scriptsIn(join(folder, environment.name)).map((file) => ({ name: basename(file), file }));

@@ -1,4 +1,4 @@
-/** The ways to a peer: TLS, socket files, connections that are used again. */
+/** Dialing peers: TLS, socket files and reused connections. */
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
@@ -100,7 +100,7 @@ test("a message is sent again when the peer has closed the reused connection", a
   expect(seen).toEqual([seen[0], seen[0], expect.any(String)]);
   expect(one.sink.unreachable).toEqual([]);
 
-  /** Looks again a little later: nothing tells a sink that a message was taken. */
+  /** Schedules another check of the condition, because the sink is not notified when a peer accepts a message. */
   function later(): boolean {
     setTimeout(() => one.sink.changed(), 5);
     return false;

@@ -23,7 +23,7 @@ const HEAD = { ":status": 200, "content-type": "application/grpc" };
 /** @param turn The number of earlier calls to this server. */
 type Handler = (stream: ServerHttp2Stream, turn: number, headers: IncomingHttpHeaders) => void;
 
-/** @returns the server's endpoint. */
+/** Starts a server with this handler, and returns its endpoint. */
 async function serve(handler: Handler, port = 0): Promise<string> {
   let turn = 0;
   const server = createServer().on("stream", (stream, headers) => {
@@ -61,7 +61,7 @@ test("the gRPC client leaves a learner for another endpoint, even with a call th
   const message = "etcdserver: rpc not supported for learner";
   const refuse: Handler = (stream) =>
     stream.respond({ ...HEAD, "grpc-status": "9", "grpc-message": message }, { endStream: true });
-  // Either endpoint may connect first, so the first call that arrives anywhere is refused.
+  // Either endpoint may connect first, so whichever gets the first call acts as the learner.
   let learner: number | undefined;
   const member = (id: number): Promise<string> =>
     serve((stream, ...rest) => {

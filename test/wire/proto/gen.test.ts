@@ -1,4 +1,4 @@
-/** Generated codecs against protobufjs with the same .proto files: a reader and a writer that share no code with ours. */
+/** Compares the generated codecs with protobufjs, an independent implementation, on the same .proto files. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
@@ -83,7 +83,7 @@ async function codecs(): Promise<Codec[]> {
 }
 const all = await codecs();
 
-/** 64 random bits with the ends of the range among them. */
+/** Generates random 64-bit numbers, including both ends of the range. */
 const wide = (signed: boolean): fc.Arbitrary<bigint> =>
   signed
     ? fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
@@ -96,7 +96,7 @@ const asLong = (value: bigint, unsigned: boolean): unknown => ({
   unsigned,
 });
 
-/** A value for a field, ours and protobufjs's. */
+/** Generates a value for a field, in our representation and in protobufjs's. */
 function scalar(field: protobuf.Field): fc.Arbitrary<{ ours: unknown; theirs: unknown }> {
   const same = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<{ ours: unknown; theirs: unknown }> =>
     arbitrary.map((value) => ({ ours: value, theirs: value }));
@@ -128,7 +128,7 @@ function scalar(field: protobuf.Field): fc.Arbitrary<{ ours: unknown; theirs: un
   }
 }
 
-/** A message with any of its fields, ours and protobufjs's; of a oneof at most one. */
+/** Generates a message with any subset of its fields, in both representations. At most one member of a oneof is set. */
 function messages(type: protobuf.Type, depth = 0): fc.Arbitrary<{ ours: Message; theirs: Message }> {
   const codec = all.find((candidate) => candidate.type === type);
   if (codec === undefined) throw new Error(`no codec for ${type.fullName}`);
@@ -155,7 +155,7 @@ function messages(type: protobuf.Type, depth = 0): fc.Arbitrary<{ ours: Message;
       const value = values[at];
       if (value === undefined) continue;
       ours[camel(field.name)] = value.ours;
-      // Proto3: zero and empty are left out, but in a oneof.
+      // In proto3, zero and empty values are omitted, except in a oneof.
       const isZero = (item: unknown): boolean =>
         item === 0 ||
         item === false ||
@@ -257,11 +257,11 @@ test("a large range response is the same with encoded and with decoded items", (
     encodeRangeResponse(newRangeResponse({ header, kvs: [value, value, value], more: true, count: 2 ** 50 }));
   const encoded = list({ encoded: encodeKeyValue(kv) });
   expect(Buffer.compare(encoded, list(kv))).toBe(0);
-  // The next message has nothing of it.
+  // Nothing of the large message leaks into the next one.
   expect(encodeRangeResponse(newRangeResponse({ count: 1 }))).toEqual(hex("2001"));
 });
 
-/** A transaction in a transaction, and so on. */
+/** Builds transactions that are nested to this depth. */
 function nested(depth: number): TxnRequest {
   let txn = newTxnRequest();
   for (let at = 1; at < depth; at += 1) txn = newTxnRequest({ success: [newRequestOp({ requestTxn: txn })] });

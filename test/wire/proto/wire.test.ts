@@ -4,7 +4,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
-/** Hex with blanks between its parts. */
+/** Removes the spaces that separate the parts of a hex string. */
 const plain = (text: string): string => text.replaceAll(" ", "");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 

@@ -5,7 +5,7 @@ import { type DetectedProtocol, whenProtocolIsKnown } from "#wire/server/detect-
 
 interface Known {
   readonly protocol: DetectedProtocol;
-  /** The first bytes, read again by whoever comes next. */
+  /** The first bytes, as the next reader of the socket sees them. */
   readonly seen: string;
 }
 

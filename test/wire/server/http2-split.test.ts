@@ -16,7 +16,7 @@ interface Taken {
   readonly bytes: () => Buffer;
 }
 
-/** A split whose servers only read. */
+/** Opens a splitter whose two servers only record what they read. */
 async function open(headersMs = 10_000): Promise<{
   readonly client: () => Promise<{ readonly socket: Socket; readonly received: () => Buffer }>;
   readonly taken: () => Promise<Taken>;

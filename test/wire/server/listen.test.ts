@@ -1,4 +1,4 @@
-/** Binding to addresses, and what is said when that fails. */
+/** Binding to addresses, and the errors when that fails. */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
@@ -58,7 +58,7 @@ test("a socket file is removed on close, and a stale one is replaced", async () 
   await new Promise((resolve) => first.close(resolve));
   expect(existsSync(path)).toBe(false);
 
-  // What a killed program leaves behind: a bound socket that nobody listens on.
+  // Create what a killed program leaves behind: a socket file on which nothing listens.
   const { spawnSync } = await import("node:child_process");
   const leave = `require("net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 9))`;
   spawnSync(process.execPath, ["-e", leave]);

@@ -1,4 +1,4 @@
-/** A listener: what comes in, in which protocol, and what is kept out. */
+/** The listener: which connections and protocols it accepts, and which it rejects. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -53,7 +53,7 @@ async function open(options: Partial<ListenerOptions> = {}): Promise<Opened> {
 interface Wire {
   readonly socket: Socket;
   readonly until: (pattern: RegExp) => Promise<string>;
-  /** Everything that came, when the listener has closed the connection. */
+  /** Resolves with everything received, once the listener has closed the connection. */
   readonly closed: Promise<string>;
 }
 

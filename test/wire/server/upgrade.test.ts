@@ -17,7 +17,9 @@ const LIMITS = {
   writeMs: 0,
 };
 
-/** Sends this to a listener that gives connections away at `/taken`. @returns all that comes back. */
+/**
+ * Sends the text to a listener whose handler takes over connections at `/taken`. Returns everything that comes back.
+ */
 async function tell(text: string): Promise<string> {
   const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },

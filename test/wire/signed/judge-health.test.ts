@@ -35,12 +35,12 @@ test.for<[string, Report, string[]]>([
     ["member f has raised the NOSPACE alarm"],
   ],
   [
-    "a year's certificate near its end",
+    "a one-year certificate near its expiry",
     reportOf(certificate(-340, 25)),
     ["a certificate of m1 expires at 2026-01-26 00:00 UTC"],
   ],
-  ["a decade's certificate with two months left", reportOf(certificate(-3600, 60)), []],
-  ["a day's certificate at half of its life", reportOf(certificate(-0.5, 0.5)), []],
+  ["a ten-year certificate with two months left", reportOf(certificate(-3600, 60)), []],
+  ["a one-day certificate at half of its lifetime", reportOf(certificate(-0.5, 0.5)), []],
   [
     "an expired certificate",
     reportOf(certificate(-9, -1)),

@@ -26,7 +26,7 @@ test.each([
   expect(() => verifyMessage(key.token, value)).toThrow(problem);
 });
 
-test("a stranger's message that names another token verifies for neither token", () => {
+test("an attacker's message that names another token verifies for neither token", () => {
   const forged = signAsStranger(key.token, { purpose: "deletion", time: 1 });
   for (const token of [key.token, forged.ownToken])
     expect(() => verifyMessage(token, forged.envelope)).toThrow(BAD_SIGNATURE);

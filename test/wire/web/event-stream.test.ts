@@ -1,4 +1,4 @@
-/** Streams of server-sent events as a browser reads them. The views are the test's. */
+/** Streams of server-sent events as a browser reads them, with fake views. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { type EventStreamOptions, EventStreams, type View } from "#wire/web/event-stream.ts";
@@ -14,7 +14,7 @@ const options: EventStreamOptions = {
 
 const unnoticed = () => () => undefined;
 
-/** Reads one chunk after the other; undefined: the stream has ended. */
+/** Returns a function that reads the next chunk, or undefined once the stream has ended. */
 function reading(response: Response): () => Promise<string | undefined> {
   const reader = (response.body ?? new ReadableStream()).getReader();
   return async () => {
@@ -23,7 +23,7 @@ function reading(response: Response): () => Promise<string | undefined> {
   };
 }
 
-/** A view that the test changes, and that counts how often it was looked at. */
+/** Fakes a view that the test can change, and that counts how often it is rendered. */
 function changeable(content: string): { now: View; looks: number; look: () => Promise<View> } {
   const view = {
     now: { content, over: false },
@@ -46,7 +46,7 @@ test("an event stream sends the current view and each change, rendered once for 
   for (const next of pages) expect(await next()).toBe(`retry: 2000\n${event("one\nline")}`);
   const before = view.looks;
   view.now = { content: "two", over: false };
-  // Many changes of one turn are one piece of news.
+  // Many changes in one turn of the event loop cause only one event.
   for (let n = 0; n < 50; n++) streams.changed("t");
   streams.changed("other");
   for (const next of pages) expect(await next()).toBe(event("two"));

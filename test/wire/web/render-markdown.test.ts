@@ -27,7 +27,7 @@ test.for([
     "> [!WARNING]\n> **a** b",
     '<div class="callout warning" role="note"><b>Warning</b><p><strong>a</strong> b</p>\n</div>',
   ],
-  ["another quotation stays one", "> a [!NOTE]", "<blockquote><p>a [!NOTE]</p>\n</blockquote>"],
+  ["any other quotation stays a blockquote", "> a [!NOTE]", "<blockquote><p>a [!NOTE]</p>\n</blockquote>"],
   ["comments are hidden", "<!-- test: $ a\n\nb -->", ""],
   ["a block's remark is hidden", "```sh not typed: root\na <b\n```", block("a &lt;b", "Copy")],
   [

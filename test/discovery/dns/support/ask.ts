@@ -1,4 +1,4 @@
-/** A DNS client of sockets and bytes, with a codec that is not ours (dns-packet). */
+/** DNS clients that work with raw sockets and bytes. They use an independent codec, dns-packet. */
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -11,7 +11,7 @@ export interface HostPort {
 
 let nextId = 1;
 
-/** One question, class IN, without OPT. */
+/** Encodes a query with one question of class IN, and no OPT record. */
 export function queryFor(name: string, type: RecordType, id = nextId++ & 0xffff): Buffer {
   return dnsPacket.encode({ type: "query", id, flags: 0, questions: [{ name, type }] });
 }
@@ -29,7 +29,7 @@ export function rcodeOf(message: Buffer): number {
 
 export const isTruncated = (message: Buffer): boolean => (message.readUInt16BE(2) & 0x0200) !== 0;
 
-/** Sends datagrams from one socket, and gives the answers in the order in which they come. */
+/** Sends datagrams from one socket, and returns the answers in the order of their arrival. */
 export class UdpClient {
   readonly #to: HostPort;
   readonly #socket: UdpSocket;
@@ -54,7 +54,7 @@ export class UdpClient {
     });
   }
 
-  /** Answers that came and were not taken yet. */
+  /** The number of answers that have arrived but have not been read yet. */
   get waiting(): number {
     return this.#answers.length;
   }
@@ -86,7 +86,7 @@ export class UdpClient {
 /** A TCP connection that may misbehave. */
 export class TcpClient {
   readonly socket: Socket;
-  /** When the server has said its last: the FIN, or a reset. */
+  /** Resolves when the server has closed the connection, with a FIN or a reset. */
   readonly ended: Promise<"end" | "reset">;
   #bytes: Buffer = Buffer.alloc(0);
   #isOver = false;
@@ -115,12 +115,12 @@ export class TcpClient {
     return client;
   }
 
-  /** Queries, each with its length. */
+  /** Sends queries, each with its length prefix. */
   write(...messages: readonly Uint8Array[]): void {
     this.socket.write(Buffer.concat(messages.map(withLength)));
   }
 
-  /** The next message; undefined when the server closed instead. */
+  /** Returns the next message, or undefined if the server closes the connection first. */
   async next(): Promise<Buffer | undefined> {
     for (;;) {
       if (this.#bytes.length >= 2 && this.#bytes.length >= 2 + this.#bytes.readUInt16BE(0)) {

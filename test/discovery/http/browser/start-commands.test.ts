@@ -1,4 +1,4 @@
-/** The commands that a cluster's page gives, as text. That they work is seen in test/system/page-commands.test.ts. */
+/** The text of the commands on a cluster's page. test/system/page-commands.test.ts checks that they work. */
 
 import { spawnSync } from "node:child_process";
 import { assert, constantFrom, property, string } from "fast-check";

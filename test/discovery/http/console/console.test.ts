@@ -229,7 +229,7 @@ test("the pages of the list show every token once", async () => {
   const next = /rel="next" href="([^"]+)/.exec(await text("list"))?.[1] ?? "";
   const listed = [...(await names("list")), ...(await names(next))];
   expect([listed.length, new Set(listed)]).toEqual([50, new Set(labels)]);
-  // etcd keeps its tokens by their hashes.
+  // The etcd store sorts tokens by their hashes.
   expect(listed).toEqual(
     byStore({ sqlite: labels.toReversed(), etcd: expect.arrayContaining(labels) as string[] }),
   );

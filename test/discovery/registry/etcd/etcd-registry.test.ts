@@ -1,4 +1,4 @@
-/** Two front ends over a simulated etcd, in the situations that the seeded simulation does not reach or judge. */
+/** Two front ends over a simulated etcd, in situations that the seeded simulation does not reach or check. */
 
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";

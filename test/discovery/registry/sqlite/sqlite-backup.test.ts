@@ -34,7 +34,7 @@ test("a held registry file is unchanged by writes until it is released", async (
   const { registry, store } = await openPlace();
   const release = store.holdFile();
   const before = digestOf(registry);
-  // Far more than what is moved into the file at once.
+  // Write enough that SQLite would normally checkpoint the WAL into the file.
   for (let i = 0; i < 100; i++) await store.checkWritable();
   expect(digestOf(registry)).toBe(before);
   release();
@@ -51,7 +51,7 @@ test("a running service's registry is backed up through its socket, and stays wr
   // The new copy replaces the older one.
   expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(statSync(target).mode & 0o777).toBe(0o600);
-  // A plain file, that any program for SQLite can read beside others.
+  // The backup is a plain SQLite file, which any program can open without an exclusive lock.
   const copy = new Database(target, { readonly: true });
   expect(copy.pragma("journal_mode", { simple: true })).toBe("delete");
   copy.close();
@@ -103,7 +103,7 @@ test("a restored backup skips a billion indexes, so that it reuses none", async 
   onTestFinished(() => restored.close());
   const leap = restored.lastIndex - copiedAt;
   expect(leap).toBe(1_000_000_000);
-  // Secondaries take a serial for a later one up to here (RFC 1982 §3.2).
+  // Secondaries only treat a serial as newer if it is less than 2^31 ahead (RFC 1982 §3.2).
   expect(leap).toBeLessThan(2 ** 31);
 });
 

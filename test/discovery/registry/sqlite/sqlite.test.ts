@@ -1,4 +1,6 @@
-/** The store contract on SQLite, and what a file can do to a registry: full, read-only, damaged, foreign, newer. */
+/**
+ * The store contract on SQLite, and registry files that are full, read-only, damaged, foreign or from a newer version.
+ */
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -45,7 +47,7 @@ async function environmentError(work: Promise<unknown>): Promise<EnvironmentErro
   throw new Error("it did not fail");
 }
 
-/** Opens a store and closes it with the test. */
+/** Opens a store, which is closed when the test ends. */
 async function opened(path: string): Promise<SqliteStore> {
   const store = await openSqliteStore(path);
   onTestFinished(async () => {

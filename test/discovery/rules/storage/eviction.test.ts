@@ -1,4 +1,4 @@
-/** Which tokens give way, and what it takes to fill a registry with those that do not. */
+/** Which tokens are evicted, and how much it takes to fill a registry with tokens that cannot be evicted. */
 import { expect, test } from "vitest";
 import type { Cluster, SignedMessages, Token, Tombstone } from "#discovery/rules/cluster.ts";
 import { deletionOf } from "#discovery/rules/cluster-rules.ts";

@@ -50,8 +50,8 @@ test.for<[string, Cluster, string[]]>([
     registered(create(16), ...Array.from({ length: 16 }, (_, at) => request(at + 1))),
     [addressOf(16)],
   ],
-  ["one removal for each place", { ...ONE, removed: [removal(STRANGER)] }, []],
-  ["a further removal", { ...ONE, removed: [removal(), removal(STRANGER)] }, [STRANGER]],
+  ["one removal for each slot", { ...ONE, removed: [removal(STRANGER)] }, []],
+  ["one more removal", { ...ONE, removed: [removal(), removal(STRANGER)] }, [STRANGER]],
   ["a removal by the service", { ...ONE, removed: [removal(), removal()] }, []],
   ["a refusal", { ...ONE, refusals: [refusal("")] }, [STRANGER]],
   [

@@ -5,7 +5,7 @@ import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 
-/** @returns the path of a file that holds `bytes`. */
+/** Writes `bytes` to a temporary file, and returns its path. */
 export function fileOf(bytes: Uint8Array): string {
   const path = join(temporaryFolder(), "bbolt.db");
   writeFileSync(path, bytes);
@@ -20,7 +20,7 @@ export function written(buckets: readonly BboltBucket[], txid = 7): Buffer {
   return Buffer.concat([...layOutFile(buckets, txid).chunks()]);
 }
 
-/** Opens the file of these bytes for as long as `work` takes. */
+/** Writes the bytes to a file, and keeps a reader open while `work` runs. */
 export function reading<T>(bytes: Uint8Array, work: (reader: BboltReader) => T): T {
   const reader = BboltReader.open(fileOf(bytes));
   try {
@@ -30,7 +30,7 @@ export function reading<T>(bytes: Uint8Array, work: (reader: BboltReader) => T):
   }
 }
 
-/** All that is in a file, with keys and values in hex. */
+/** Reads all buckets of a file, with keys and values in hex. */
 export function contentsOf(bytes: Uint8Array): Record<string, [key: string, value: string][]> {
   const hex = (part: Uint8Array): string => Buffer.from(part).toString("hex");
   return reading(bytes, (reader) =>

@@ -1,4 +1,4 @@
-/** Logs on disk, for tests. */
+/** Helpers for tests that need a WAL on disk. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
@@ -15,13 +15,13 @@ export function optionsFor(directory: string, more: Partial<WalOptions> = {}): W
   return { directory, logger: silentLogger, ...more };
 }
 
-/** An entry whose data say which it is. */
+/** Builds an entry whose data depends on its index, so that entries can be told apart. */
 export function entryAt(index: number, term = 1, bytes = 40): Entry {
   const data = new Uint8Array(bytes).fill(1 + (index % 250));
   return { type: EntryType.normal, term, index, data };
 }
 
-/** Entries `[from, to]`. */
+/** Builds the entries `from` to `to`, inclusive. */
 export function entriesFrom(from: number, to: number, term = 1, bytes = 40): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, i) => entryAt(from + i, term, bytes));
 }
@@ -37,12 +37,12 @@ export function oneSegment(bytes: Uint8Array): string {
   return directory;
 }
 
-/** A segment that a real etcd wrote, without the zeros at its end. */
+/** Reads a segment that a real etcd wrote, without its trailing zeros. */
 export function golden(version: "3.4.23" | "3.5.16"): Uint8Array {
   return new Uint8Array(readFileSync(join(import.meta.dirname, `../golden/etcd-${version}.wal`)));
 }
 
-/** A log of lines that can be looked at. */
+/** Creates a logger that records its lines. */
 export function recordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
   const lines: [string, LogFields][] = [];
   const write = (msg: string, fields: LogFields = {}): void => void lines.push([msg, fields]);

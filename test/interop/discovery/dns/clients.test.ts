@@ -22,7 +22,7 @@ interface Setting {
   ask(...args: readonly string[]): Promise<string>;
 }
 
-/** A service with the cluster of etcd's documents, and one of nine members. */
+/** Starts a service with the example cluster from etcd's documentation, and another cluster of nine members. */
 async function startService(host: string): Promise<readonly [Quorate, discovery: string]> {
   const lab = new Lab();
   serviceLabs.push(lab);

@@ -15,7 +15,10 @@ import { shared } from "#test/support/lab/shared.ts";
 const sharedCtl = shared(hostedCtl);
 const pathOf = (name: string): string => join(import.meta.dirname, `recorded/${name}.txt`);
 
-/** @param real The real program's output, which `UPDATE=1` records first. */
+/**
+ * Reads a recording.
+ * @param real The real program's output. With `UPDATE=1`, it first replaces the recording.
+ */
 function recorded(name: string, real?: string): string {
   if (real !== undefined && process.env["UPDATE"] === "1") writeFileSync(pathOf(name), real);
   return readFileSync(pathOf(name), "utf8");

@@ -1,4 +1,4 @@
-/** The ways up and down in docs/cluster/upgrade.md. */
+/** The upgrade and downgrade procedures in docs/cluster/upgrade.md. */
 import { expect, test } from "vitest";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";

@@ -31,7 +31,10 @@ export class V3Cluster {
     this.#lab = lab;
   }
 
-  /** @param bootstrap The default is a static list. */
+  /**
+   * Founds a cluster.
+   * @param bootstrap The default is a static member list.
+   */
   static async found(
     lab: Lab,
     kinds: readonly EtcdBinaries[],
@@ -117,7 +120,7 @@ export class V3Cluster {
     });
   }
 
-  /** @returns The id in decimal, which JSON.parse would round. */
+  /** Returns the member's ID as decimal text, because JSON.parse would round it. */
   async #idOf({ peerUrl }: V3Member): Promise<string> {
     const [, id = ""] = await serves(`${peerUrl}/members`, `"id":(\\d+),"peerURLs":\\["${peerUrl}"`);
     return id;

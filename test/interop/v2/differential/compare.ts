@@ -11,7 +11,7 @@ export interface Difference {
   readonly actual: string;
 }
 
-/** Clocks are the same, but the requests do not leave at the same instant. */
+/** Both servers use the same clock, but their requests are not sent at the same instant. */
 const TIME_TOLERANCE_SECONDS = 3;
 /** A TTL this short may have run out on one server only. */
 const SHORT_TTL_SECONDS = 1;
@@ -25,14 +25,20 @@ export class RaftIndexes {
   #apart: number | undefined;
   isComparable = true;
 
-  /** @returns two numbers that are equal if both servers advanced by the same number of entries. */
+  /**
+   * Compares a pair of indexes with the first pair. Returns two numbers that are equal if both servers advanced by the
+   * same number of entries.
+   */
   relative(expected: number, actual: number): readonly [number, number] {
     this.#apart ??= actual - expected;
     return this.isComparable ? [expected, actual - this.#apart] : [0, 0];
   }
 }
 
-/** @param slowestSeconds The longest round trip so far. It can delay both a key's write and its read. */
+/**
+ * Lists the differences between two responses to a request.
+ * @param slowestSeconds The longest round trip so far. It can delay both a key's write and its read.
+ */
 export function compareAnswers(
   ask: Ask,
   [expected, actual]: readonly [Answer, Answer],

@@ -133,7 +133,7 @@ export class Generator {
   readonly #indexes: number[] = [];
   readonly #withTtl: boolean;
 
-  /** @param withTtl Whether nodes may get a time to live: then the raft log grows by itself. */
+  /** @param withTtl Whether keys may get a TTL. If they do, the Raft log also grows without requests. */
   constructor(seed: number, withTtl: boolean) {
     this.#random = seededRandom(seed);
     this.#withTtl = withTtl;

@@ -1,4 +1,4 @@
-/** Sends the same requests to two servers, one after another, and stops at the first answer that differs. */
+/** Sends the same requests to two servers, one after another, and stops at the first response that differs. */
 import { type Ask, bytesOf, describeAsk, type Identity, type Watched } from "./ask.ts";
 import { compareAnswers, type Difference, RaftIndexes } from "./compare.ts";
 import { type Answer, Connection, type Head, UnansweredError } from "./raw-http.ts";
@@ -60,7 +60,7 @@ export class Lockstep {
   #slowestSeconds = 0;
   /** The reasons of the known differences that occurred. */
   readonly met: Set<string> = new Set();
-  /** Answers that were compared. */
+  /** The number of responses that were compared. */
   compared = 0;
 
   constructor(servers: readonly [Server, Server], known: readonly Known[]) {
@@ -75,8 +75,8 @@ export class Lockstep {
   }
 
   /**
-   * @returns The first server's answer.
-   * @throws DifferenceError, unless the difference is a known one.
+   * Sends a request to both servers, and returns the first server's response.
+   * @throws DifferenceError if the responses differ, unless the difference is a known one.
    */
   async ask(ask: Ask): Promise<Answer> {
     const start = performance.now();

@@ -76,7 +76,7 @@ class Incoming {
   }
 }
 
-/** The connection ended before the first byte of an answer. */
+/** The connection ended before the first byte of a response. */
 export class UnansweredError extends Error {
   override readonly name = "UnansweredError";
 }
@@ -85,7 +85,7 @@ export class UnansweredError extends Error {
 export class Connection {
   readonly #socket: Socket;
   readonly #incoming: Incoming;
-  /** It has carried a request. */
+  /** Whether the connection has carried a request. */
   isUsed = false;
 
   constructor(host: string, port: number) {
@@ -94,7 +94,7 @@ export class Connection {
     this.#incoming = new Incoming(this.#socket);
   }
 
-  /** @throws Error if the connection ends before a response. */
+  /** Sends a request, and reads the status and headers of its response. @throws Error if the connection ends first. */
   async head(request: Buffer): Promise<Head> {
     this.isUsed = true;
     this.#socket.write(request);
@@ -163,7 +163,10 @@ export class Connection {
   }
 }
 
-/** @param name In lower case. */
+/**
+ * Returns a header's value.
+ * @param name Must be in lower case.
+ */
 export function headerOf(headers: Head["headers"], name: string): string | undefined {
   return headers.find(([written]) => written.toLowerCase() === name)?.[1];
 }

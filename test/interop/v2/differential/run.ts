@@ -18,6 +18,7 @@ export interface RunResult {
 }
 
 /**
+ * Runs the differential test for one seed.
  * @param servers Two new, empty single-member clusters named `m`. The first is the reference.
  * @throws DifferenceError at the first unknown difference.
  */

@@ -4,7 +4,7 @@ import type { Lockstep } from "./lockstep.ts";
 
 const FORM: Ask["headers"] = [["Content-Type", "application/x-www-form-urlencoded"]];
 
-/** `METHOD TARGET [BODY]`, with a form as the body. */
+/** Parses `METHOD TARGET [BODY]`, where the body is a form. */
 function ask(line: string, headers: Ask["headers"] = []): Ask {
   const [, method = "", target = "", body] = /^(\S+) (\S+)(?: (.*))?$/s.exec(line) ?? [];
   return { method, target, headers: body === undefined ? headers : [...FORM, ...headers], body };

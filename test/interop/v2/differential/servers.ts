@@ -1,4 +1,4 @@
-/** The servers that are compared: new clusters of one, all with the same name. */
+/** Starts the servers to compare: new single-member clusters, all with the same name. */
 import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { startLoner } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";

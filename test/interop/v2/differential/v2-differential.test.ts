@@ -31,7 +31,7 @@ test("the v2 differential test detects a known difference of etcd 3.5", async (c
   expect(failure).toMatchObject({ difference: { field: "status", actual: "500 Internal Server Error" } });
 });
 
-test("a quorate node answers generated v2 requests as etcd 3.4 does", async (context) => {
+test("a quorate node responds to generated v2 requests as etcd 3.4 does", async (context) => {
   const [lab, servers] = openLab(context, both(etcd34, quorateNode));
   const { compared, met } = await compare(lab, servers, 3000, QUORATE);
   expect(compared).toBeGreaterThan(4000);

@@ -3,13 +3,13 @@ import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { shown } from "./rpcs.ts";
 import type { Answer } from "./server.ts";
 
-/** An answer as text that must be equal. */
+/** Formats a reply as text that must be equal for both servers. */
 export function comparable(answer: Answer, rpc: string): string {
   if (answer.type === "refused") return `refused with ${answer.code}: ${answer.text}`;
   return shown(common(answer.message, rpc));
 }
 
-/** @returns undefined for an error or a response without a revision. */
+/** Returns a reply's revision, or undefined for an error or a response without one. */
 export function revisionOf(answer: Answer): number | undefined {
   if (answer.type === "refused") return undefined;
   return (answer.message as { header?: { revision: number } }).header?.revision;

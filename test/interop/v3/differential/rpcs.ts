@@ -84,7 +84,10 @@ export const RPCS: Readonly<Record<RpcName, Rpc>> = {
   roleRevokePermission: to("Auth", "RoleRevokePermission", rpc.decodeAuthRoleRevokePermissionResponse),
 };
 
-/** @param user The user whose token is sent. */
+/**
+ * Builds a call.
+ * @param user The user whose token is sent.
+ */
 export function ask<Q extends object>(
   name: RpcName,
   encode: (message: Q) => Uint8Array,

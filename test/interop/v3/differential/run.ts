@@ -43,9 +43,11 @@ export class DifferenceError extends Error {
 }
 
 /**
+ * Sends generated requests to both servers.
  * @param pair Two new, empty single-member clusters. The first is the reference.
- * @param tampered Alters the second server's requests, to test the comparison.
- * @returns the number of compared responses. @throws DifferenceError at the first difference.
+ * @param tamper Alters the second server's requests, to test the comparison.
+ * @returns the number of compared responses.
+ * @throws DifferenceError at the first difference.
  */
 export async function runGenerated(
   pair: Pair,
@@ -127,7 +129,7 @@ class Lockstep {
     this.#tampered = tampered;
   }
 
-  /** @returns the first server's revision, if its response has one. */
+  /** Runs one step on both servers. Returns the first server's revision, if its response has one. */
   async take(step: Step): Promise<number | undefined> {
     this.#steps.push(step);
     switch (step.type) {

@@ -81,7 +81,7 @@ export class Server {
     return { type: "answered", message: rest };
   }
 
-  /** @returns A stream of watches. */
+  /** Opens a watch stream. */
   watch(user: string | undefined): Watches {
     const path = "/etcdserverpb.Watch/Watch";
     const encode = (message: WatchRequest): Buffer => Buffer.from(encodeWatchRequest(message));
@@ -130,7 +130,7 @@ export class Server {
 /** Collects the responses of one watch stream. */
 export class Watches {
   readonly said: WatchResponse[] = [];
-  /** Called with each answer. */
+  /** Called with each response. */
   onSaid: (response: WatchResponse) => void = () => {};
   readonly ended: Promise<void>;
   readonly #stream: ClientDuplexStream<WatchRequest, WatchResponse>;

@@ -1,4 +1,4 @@
-/** Two new clusters of one, to be compared. */
+/** Starts two new single-member clusters to compare. */
 
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,10 @@ import { Server } from "./server.ts";
 /** Passwords are hashed often here, and need not be safe. */
 const FLAGS = ["--bcrypt-cost", "4"];
 
-/** @param seed Chooses the batch sizes. */
+/**
+ * Starts both servers.
+ * @param seed Chooses the batch sizes.
+ */
 export async function openPair(
   lab: Lab,
   kinds: readonly [EtcdBinaries, EtcdBinaries],

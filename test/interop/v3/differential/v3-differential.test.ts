@@ -29,7 +29,7 @@ test("the v3 differential test detects a planted wrong value", async (context) =
   expect(failure).toBeInstanceOf(DifferenceError);
 });
 
-test.for([1, 2, 3])("quorate answers v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
+test.for([1, 2, 3])("quorate responds to v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
   const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
   const pair = await openPair(lab, [etcd, node], seed);
   expect(await runGenerated(pair, { seed, requests: 800 })).toBeGreaterThan(700);
@@ -38,7 +38,7 @@ test.for([1, 2, 3])("quorate answers v3 requests as etcd 3.5 does (seed %i)", as
 test.for([
   ["3.6", etcd36],
   ["3.7", etcd37],
-] as const)("quorate answers generated v3 requests as etcd %s does", async ([minor, found], context) => {
+] as const)("quorate responds to generated v3 requests as etcd %s does", async ([minor, found], context) => {
   const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
   for (const seed of [1, 2, 3]) {
     const pair = await openPair(lab, kinds, seed);

@@ -42,7 +42,10 @@ export class RawClient {
     this.#client.close();
   }
 
-  /** @param name `etcdserverpb.KV/Put` */
+  /**
+   * Makes a unary call.
+   * @param name The method, such as `etcdserverpb.KV/Put`.
+   */
   async ask(
     name: string,
     message: Message,
@@ -208,7 +211,10 @@ const MASKED = new Set([
   "name",
 ]);
 
-/** The order of members is that of their ids. */
+/**
+ * Masks the server-specific fields. Members are listed by their IDs, which also differ, so learners are moved to the
+ * end.
+ */
 export function masked(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(masked).toSorted(learnersLast);
   if (typeof value !== "object" || value === null) return value;

@@ -47,7 +47,7 @@ test.for([
   ["3.6", etcd36, etcd37, 9, 400],
   ["3.7", etcd37, etcd37, 9, 400],
 ] as const)(
-  "a learner answers like etcd %s, so that etcdctl fails over",
+  "a learner responds like etcd %s, so that etcdctl fails over",
   async ([minor, real, client, code, status], context) => {
     const [lab, [[etcd, ctl], node]] = openLab(context, both(both(real, client), quorateAs(minor)));
     const [theirs, ours] = await Promise.all([startWithLearner(lab, etcd), startWithLearner(lab, node)]);

@@ -61,7 +61,9 @@ function readScript(file: string): Script {
 }
 
 /**
- * @param name The name of the shell's working folder. @param etcdctl The client to run.
+ * Runs a script, and returns the output of each command.
+ * @param name The name of the shell's working folder.
+ * @param etcdctl The client to run.
  * @param front Starts a proxy for the members' client URLs. All commands then use the URL that it returns.
  */
 export async function typeScript(

@@ -3,7 +3,9 @@ import { expect, test } from "vitest";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 
-/** Ends of the values of a text that comes in pieces of these lengths, or what is wrong. */
+/**
+ * Feeds the text to the splitter in pieces of these lengths. Returns the offsets at which its values end, or the error.
+ */
 function ends(text: string, pieces: readonly number[] = []): readonly number[] | string {
   const bytes = utf8Encode(text);
   const splitter = new JsonSplitter();

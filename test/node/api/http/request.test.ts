@@ -34,7 +34,7 @@ test.runIf(HAS_OPENSSL)(
     expect(await namesOf(authority.issue("alice"))).toBe('["alice","test authority"]');
     // Like Go, use the last of several common names.
     expect(await namesOf(authority.issue("bob+CN=root"))).toBe('["root","test authority"]');
-    // Without a common name, but with another one.
+    // This certificate has an organization, but no common name.
     expect(await namesOf(authority.issue("/O=nobody"))).toBe('["","test authority"]');
   },
 );

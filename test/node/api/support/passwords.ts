@@ -1,4 +1,4 @@
-/** The thread that computes hashes, for the time of one test. */
+/** Starts the password hashing thread for the duration of one test. */
 import { onTestFinished } from "vitest";
 import { Passwords } from "#node/api/passwords.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";

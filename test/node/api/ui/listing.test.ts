@@ -1,4 +1,4 @@
-/** Levels of keys, against a slow and obvious way to find them. */
+/** Compares the listing of one level of keys with a simple reference implementation. */
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
@@ -6,7 +6,7 @@ import { type ListEntry, listLevel } from "#node/api/ui/listing.ts";
 import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 
-/** Answers as etcd does, and counts. */
+/** Fakes a keyspace that responds to range requests as etcd does, and counts them. */
 function keyspace(
   keys: readonly string[],
   value = new Uint8Array(),

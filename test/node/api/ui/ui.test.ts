@@ -1,4 +1,7 @@
-/** The node's pages over a cluster of one member in memory: who sees and changes what. How they look: test/system/browser. */
+/**
+ * The node's web pages over a single-member cluster in memory: who may see and change what. test/system/browser covers
+ * their appearance.
+ */
 
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
@@ -23,7 +26,7 @@ interface Served {
   readonly api: V2Api;
   readonly v3: Opened;
   readonly node: OneMemberNode;
-  /** The headline of a page, and its whole text. */
+  /** Fetches a page, and returns its status, its headline and its whole text. */
   readonly get: (
     path: string,
     headers?: Readonly<Record<string, string>>,
@@ -213,7 +216,7 @@ test("the key browser changes keys only if writes are enabled, and detects confl
   expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
   expect(await open.get("/ui/keys")).toEqual([200, "Keys", expect.stringContaining('href="?folder=a%2F"')]);
 
-  // Somebody else was first: nothing is lost.
+  // Another client has created the key in the meantime, and its value must not be overwritten.
   const late = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "3" });
   expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("Another client changed")]);
   expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");

@@ -62,7 +62,7 @@ test("a host outside --host-whitelist gets 421 with a message that names the fla
   expect(refused).not.toContain("Access-Control");
   expect(logged.join("")).toContain("rejecting HTTP request to prevent DNS rebinding attacks");
   expect(await as("good.example:1:2")).toMatch(/^HTTP\/1\.1 421/);
-  // A whole URL as the target names its own host.
+  // An absolute URL as the request target overrides the Host header.
   const absolute = `GET http://evil.example/version HTTP/1.1\r\nHost: good.example\r\nConnection: close\r\n\r\n`;
   expect(await exchange(port, absolute)).toMatch(/^HTTP\/1\.1 421/);
   expect((await fetch(url)).status).toBe(421);

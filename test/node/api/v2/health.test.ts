@@ -32,7 +32,7 @@ test.each([true, false])("/health reports the reason for each kind of failure (v
   node.failure = new ApiError("timeout", "etcdserver: request timed out");
   const failed = bad(`${enableV2 ? "QGET" : "RANGE"} ERROR:etcdserver: request timed out`);
   expect(await ask(served, "/health")).toEqual(failed);
-  // A serializable read needs nobody else; the v2 API has none.
+  // A serializable read needs no quorum, but the v2 API's health check cannot use one.
   expect(await ask(served, "/health?serializable=true")).toEqual(enableV2 ? failed : GOOD);
   node.leader = 0n;
   expect(await ask(served, "/health")).toEqual(bad("RAFT NO LEADER"));

@@ -1,4 +1,4 @@
-/** Watches on real connections: when their headers leave, what ends them, and that nothing of them stays behind. */
+/** v2 watches on real connections: when their headers are sent, what ends them, and that they are cleaned up. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -7,7 +7,7 @@ import { type Served, serveApi } from "./support/serve.ts";
 /** The length of the tail that is kept of a large response. */
 const TAIL = 20_000;
 
-/** A connection whose bytes are read as they come. */
+/** A connection that collects bytes as they arrive. */
 class Wire {
   readonly socket: Socket;
   #chunks: string[] = [];
@@ -33,7 +33,7 @@ class Wire {
     this.socket.write(`GET /v2/keys${target} HTTP/1.1\r\nHost: x\r\n\r\n`);
   }
 
-  /** Waits for it at the end of what has come. @returns all that has come since it was asked for. */
+  /** Waits until the end of the received data matches. Returns everything that has arrived since the request. */
   async until(pattern: RegExp): Promise<string> {
     while (!pattern.test(this.#tail)) {
       if (this.socket.destroyed) throw new Error(`closed without ${pattern}: ${this.#tail}`);
@@ -49,7 +49,7 @@ const set = ({ node }: Served, path: string, value: string): void => {
   node.store.set(`/1${path}`, false, value, FOREVER, 0n);
 };
 
-/** The end of a watch is heard of in a later turn of the event loop. */
+/** Waits until no watcher is left. The server only notices the end of a watch in a later turn of the event loop. */
 async function whenUnwatched(served: Served): Promise<void> {
   for (let turn = 0; watchersOf(served) > 0; turn++) {
     if (turn > 1000) throw new Error("a watch stays behind");
@@ -72,7 +72,7 @@ test("a v2 watch sends its headers at once and ends after the first event", asyn
     '{"action":"set","node":{"key":"/a","value":"this","modifiedIndex":5,"createdIndex":5}}\n',
   );
   expect(watchersOf(served)).toBe(0);
-  // The connection is good for more.
+  // The connection can be reused.
   wire.ask("/a");
   await wire.until(/"value":"this"/);
 });

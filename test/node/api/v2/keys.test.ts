@@ -45,7 +45,8 @@ test("a v2 TTL counts in seconds from now, and overflows as in etcd", async () =
   expect(Date.parse(expiration ?? "") - before).toBe(100_000);
   node.expire();
   expect((await fetch(`${url}/v2/keys/a`)).status).toBe(200);
-  // 64 bits of nanoseconds overflow: to long ago, which is never, or to a second ago.
+  // These TTLs overflow 64 bits of nanoseconds. They wrap to the distant past, which means no expiry, or to a second
+  // ago.
   expect((await put("9223372036")).node.expiration).toBeUndefined();
   expect((await put("18446744073709551615")).node.ttl).toBe(-1);
   node.expire();

@@ -79,7 +79,7 @@ test("/v2/members rejects an oversized JSON body", async () => {
 
 test("bodies that are announced and never sent do not lock out other requests", async () => {
   const { url, port, server } = await serveApi();
-  // Announced, and never sent: 256 MiB in all.
+  // These requests declare 256 MiB of bodies in total, and send none of it.
   for (const length of [...Array.from({ length: 25 }, () => 10 * 1024 * 1024), 6 * 1024 * 1024]) {
     const socket = connect(port, "127.0.0.1");
     onTestFinished(() => void socket.destroy());

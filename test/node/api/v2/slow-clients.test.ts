@@ -7,7 +7,10 @@ import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budge
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
-/** Sends a GET whose response never leaves. @returns a function that measures the debt outside the socket. */
+/**
+ * Sends a GET whose response is never flushed. Returns a function that measures the bytes held for it outside the
+ * socket.
+ */
 async function leaveUnread({ server, port }: Served, path: string): Promise<() => number> {
   const client = connect(port, "127.0.0.1").on("error", () => undefined);
   onTestFinished(() => void client.destroy());

@@ -1,4 +1,4 @@
-/** Users, passwords and tokens, and who a caller is taken for. */
+/** Users, passwords and tokens, and how a caller is identified. */
 import { expect, test } from "vitest";
 import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,4 +1,4 @@
-/** Members as clients add, change and list them. */
+/** The Cluster service: adding, changing and listing members. */
 import { expect, test, vi } from "vitest";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ask, refusalOf } from "./support/calls.ts";

@@ -129,7 +129,7 @@ test("a transaction that reads a future or compacted revision is rejected before
   expect(await refusalOf(ask(api, TXN, compacted))).toContain("required revision has been compacted");
   expect(node.proposed.filter(({ kind }) => kind === "txn")).toEqual([]);
   expect(await valueOf(api, "b")).toBeUndefined();
-  // Not on the branch that is taken.
+  // The same read is accepted if it is in the branch that is not taken.
   const compare = [newCompare({ key: bytes("a"), target: CompareTarget.version, version: 5 })];
   await ask(api, TXN, newTxnRequest({ compare, success: [get("a", 10)], failure: [put("b", "2")] }));
   expect(await valueOf(api, "b")).toBe("2");

@@ -1,4 +1,4 @@
-/** Leases: granted, kept alive in the order of the asking, looked at, revoked. */
+/** The Lease service: granting, renewing in request order, inspecting and revoking. */
 import { expect, test, vi } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
 import {

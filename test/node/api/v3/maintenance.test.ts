@@ -142,7 +142,7 @@ test("Downgrade responds with the cluster version", async () => {
   expect([version, header?.revision]).toEqual(["3.5.0", 1]);
 });
 
-/** Chunks of these sizes, of bytes that all differ. */
+/** Yields chunks of these sizes, with varying bytes. */
 async function* chunksOf(sizes: readonly number[]): AsyncGenerator<Uint8Array, void> {
   let next = 0;
   for (const size of sizes) {

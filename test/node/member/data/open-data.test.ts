@@ -1,4 +1,4 @@
-/** Data directories that a member refuses to start from. Each rejection leaves the files unchanged. */
+/** Data directories that a member must not start from. Each rejection leaves the files unchanged. */
 import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -157,7 +157,7 @@ test("a member does not replay an old --wal-dir over a restored snapshot", async
   renameSync(inMember("wal"), newLog);
   expect(await refusal(["--wal-dir", oldLog])).toMatch(/restored from a snapshot, but the log in .*old/);
 
-  // Two paths to the same log are not two logs.
+  // Two paths to the same log must not be mistaken for two logs.
   symlinkSync(newLog, inMember("wal"));
   const restored = await lab.start(place, neverAsked, ["--wal-dir", newLog]);
   await restored.ready;

@@ -9,7 +9,7 @@ beforeEach(() => {
   return () => void vi.useRealTimers();
 });
 
-/** The compaction is to revision 9, and has this many batches. */
+/** Creates a runner for a compaction to revision 9 that takes this many batches. */
 function createRunner(batches: number): { runner: CompactionRunner; work: { left: number } } {
   const work = { left: batches };
   const runner = new CompactionRunner({

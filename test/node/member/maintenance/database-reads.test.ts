@@ -1,4 +1,4 @@
-/** A few read the whole database at a time, and the others wait: a backend rejects a ninth view. */
+/** Only a few whole-database reads run at a time and the others wait, because a backend allows at most eight views. */
 import { expect, type Mock, test, vi } from "vitest";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";

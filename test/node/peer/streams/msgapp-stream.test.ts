@@ -28,7 +28,7 @@ test("msgapp sends the first append in full, and only entries and commit index f
   expect(hex(frameOf(encoder, append(7, [entry(8, Uint8Array.of(0xaa))], { commit: 7 })))).toBe(
     ["01", "0000000000000001", "0000000000000009", "0800100318082201aa", "0000000000000007"].join(""),
   );
-  // A commit index that moved, and nothing else.
+  // This append only advances the commit index.
   expect(hex(frameOf(encoder, append(8, [], { commit: 8 })))).toBe(`01${"0".repeat(16)}0000000000000008`);
   expect(hex(heartbeatOf(encoder))).toBe("00");
 });

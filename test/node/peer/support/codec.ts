@@ -1,4 +1,4 @@
-/** Messages of all kinds, and bytes cut in all ways. */
+/** Generates Raft messages of every kind, and splits their bytes into arbitrary chunks. */
 import * as fc from "fast-check";
 import { RefusedError } from "#lib/errors.ts";
 import type { StreamDecoder, StreamEncoder } from "#node/peer/streams/stream-codec.ts";
@@ -42,21 +42,21 @@ export const anyMessage = fc
   })
   .map(({ type, from, to, term, ...fields }) => message(type, from, to, term, fields));
 
-/** One message as the encoder writes it. */
+/** Encodes one message as a frame. */
 export function frameOf(encoder: StreamEncoder, m: Message): Uint8Array {
   const out = new Writer();
   encoder.encode(m, out);
   return out.take();
 }
 
-/** A sign of life as the encoder writes it. */
+/** Encodes a link heartbeat. */
 export function heartbeatOf(encoder: StreamEncoder): Uint8Array {
   const out = new Writer();
   encoder.heartbeat(out);
   return out.take();
 }
 
-/** The frames' bytes in pieces of these lengths, over and over; in one piece without. */
+/** Splits the frames' bytes into chunks, cycling through `lengths`. Without any lengths, there is a single chunk. */
 export function cut(frames: readonly Uint8Array[], lengths: readonly number[]): Uint8Array[] {
   const bytes = Uint8Array.from(frames.flatMap((frame) => [...frame]));
   const pieces: Uint8Array[] = [];
@@ -68,14 +68,14 @@ export function cut(frames: readonly Uint8Array[], lengths: readonly number[]): 
   return pieces;
 }
 
-/** All that is there. */
+/** Decodes all the messages that are complete. */
 export function take(decoder: StreamDecoder): Message[] {
   const messages: Message[] = [];
   for (let m = decoder.next(); m !== undefined; m = decoder.next()) messages.push(m);
   return messages;
 }
 
-/** The decoder's error, or undefined if it needs more input. */
+/** Returns the decoder's error, or undefined if it needs more input. */
 export function refusalOf(decoder: StreamDecoder): unknown {
   try {
     take(decoder);
@@ -85,5 +85,5 @@ export function refusalOf(decoder: StreamDecoder): unknown {
   }
 }
 
-/** True unless something else went wrong than the bytes. */
+/** Whether there was no error, or only a rejection of invalid input. Any other error is a bug in the decoder. */
 export const isRefusal = (error: unknown): boolean => error === undefined || error instanceof RefusedError;

@@ -8,7 +8,7 @@ import { listen } from "./serve.ts";
 
 export const CLUSTER_ID = 0xc1a5n;
 
-/** @returns Its peer URL. */
+/** Serves the peer handler, and returns its URL. */
 export async function servePeers(options: Partial<PeerHandlerOptions> = {}): Promise<string> {
   const handler = createPeerHandler({
     transport: { handle: () => false },

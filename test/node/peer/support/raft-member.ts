@@ -1,4 +1,4 @@
-/** The least that can be a member: the core, a log in memory, and the transport on a port of 127.0.0.1. */
+/** A minimal member: the Raft core, a log in memory, and the transport on a port of 127.0.0.1. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { type FoundedCluster, foundCluster, foundingEntries } from "#etcd/members/founding.ts";
@@ -38,9 +38,9 @@ export interface RaftMemberOptions {
   readonly name: string;
   readonly port: number;
   readonly founders: readonly Founder[];
-  /** False: it lost its disk, and waits for a snapshot. */
+  /** If false, the member has lost its disk and waits for a snapshot. */
   readonly hasFoundingEntries?: boolean;
-  /** True: it leads when told to, and never campaigns by itself. */
+  /** If true, the member never campaigns, and only leads after a leadership transfer. */
   readonly isPassive?: boolean;
 }
 
@@ -55,7 +55,7 @@ export class RaftMember implements PeerSink {
   /** Types of the messages that came in. */
   readonly received: Set<MessageType> = new Set();
   snapshot: Snapshot | undefined = undefined;
-  /** The database that came with it. */
+  /** The database that arrived with the snapshot. */
   database = NO_BYTES;
   isRemovedSelf = false;
   readonly #storage = new MemoryStorage();
@@ -111,7 +111,7 @@ export class RaftMember implements PeerSink {
     for (const { id, peerUrls } of founded.members) this.transport.addPeer(id, peerUrls);
   }
 
-  /** A member that listens, ticks and campaigns. */
+  /** Starts a member that listens, ticks and campaigns. */
   static async start(options: RaftMemberOptions): Promise<RaftMember> {
     const member = new RaftMember(options);
     const handler = createPeerHandler({
@@ -145,7 +145,7 @@ export class RaftMember implements PeerSink {
     return member;
   }
 
-  /** The id of the founder of this name. */
+  /** Returns the ID of the founder with this name. */
   idOf(name: string): bigint {
     const founder = this.members.find((member) => member.name === name);
     return must(founder, () => `${name} is no founder`).id;
@@ -159,7 +159,7 @@ export class RaftMember implements PeerSink {
     for (const close of this.#closers.splice(0)) await close();
   }
 
-  /** Does what the core wants done. */
+  /** Handles all pending work of the Raft core. */
   crank(): void {
     while (this.node.hasReady()) {
       const ready = this.node.ready();
@@ -181,7 +181,7 @@ export class RaftMember implements PeerSink {
     for (const watch of this.#watchers) watch();
   }
 
-  /** Waits until something is true of this member; looks after each turn of the crank. */
+  /** Waits until a condition holds, checking it after each `processReady`. */
   async until(what: string, isTrue: () => boolean, patienceMs = 30_000): Promise<void> {
     const deadline = AbortSignal.timeout(patienceMs);
     await new Promise<void>((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Requests as another member sends them, or one that does not follow the rules. */
+/** Sends requests to a peer port, either as another member would or with deliberate mistakes. */
 import { once } from "node:events";
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from "node:http";
 import { CLUSTER, type Wire } from "./wire.ts";
@@ -19,12 +19,12 @@ export interface Answer {
   readonly body: string;
 }
 
-/** The headers without some of them. */
+/** Returns the valid headers, minus the named ones. */
 export function without(...names: readonly string[]): OutgoingHttpHeaders {
   return Object.fromEntries(Object.entries(GOOD).filter(([name]) => !names.includes(name)));
 }
 
-/** The head of an answer; its body is still to come. */
+/** Sends a request, and resolves with the response before its body has been read. */
 export async function open(
   wire: Pick<Wire, "port">,
   method: string,
@@ -35,7 +35,7 @@ export async function open(
   const outgoing = request({ host: "127.0.0.1", port: wire.port, method, path, headers, agent: false });
   outgoing.end(body);
   const [response] = (await once(outgoing, "response")) as [IncomingMessage];
-  // Connections that break are what many tests are about.
+  // Many tests break connections on purpose.
   outgoing.on("error", () => undefined);
   response.on("error", () => undefined);
   return response;

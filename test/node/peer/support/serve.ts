@@ -4,7 +4,7 @@ import type { Server } from "node:http";
 import { type AddressInfo, createServer, type Socket, type Server as TcpServer } from "node:net";
 import { onTestFinished } from "vitest";
 
-/** @returns the port. */
+/** Listens on a free port, and returns it. */
 export async function listen(server: TcpServer | Server): Promise<number> {
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -15,14 +15,14 @@ export async function listen(server: TcpServer | Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A server without HTTP. @returns its port and the connections that are open. */
+/** Starts a plain TCP server. Returns its port and its open connections. */
 export async function listenTcp(
   accept: (socket: Socket) => void,
 ): Promise<{ readonly port: number; readonly sockets: ReadonlySet<Socket> }> {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
-    // Connections that break are what the tests are about.
+    // The tests break connections on purpose.
     socket.on("error", () => undefined);
     socket.on("close", () => sockets.delete(socket));
     accept(socket);

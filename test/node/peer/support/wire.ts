@@ -17,7 +17,7 @@ const PROBE = 0xbeef;
 
 /** A sink that records its calls and lets tests wait for them. */
 export class Recorder implements PeerSink {
-  /** Without probes, which may come late. */
+  /** The delivered messages, without the connectivity probes, which may arrive late. */
   readonly delivered: Message[] = [];
   readonly probes: Message[] = [];
   readonly unreachable: bigint[] = [];
@@ -74,7 +74,7 @@ export class Recorder implements PeerSink {
     for (const watch of this.#watchers) watch();
   }
 
-  /** Waits until it is so; looks at each change. */
+  /** Waits until a condition holds, checking it after each recorded call. */
   async until(what: string, isTrue: () => boolean): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(
@@ -102,7 +102,7 @@ export interface Wire {
   readonly stats: PeerStats;
   /** The stream responses to peers, including ended ones. */
   readonly streams: readonly ServerResponse[];
-  /** Breaks all connections that came in. */
+  /** Breaks all incoming connections. */
   cut(): void;
 }
 
@@ -139,7 +139,7 @@ export async function openWire(id: bigint, options: Partial<PeerTransportOptions
   return { id, url, port, sink, transport, stats, streams, cut };
 }
 
-/** Two that are each other's peer, with both kinds of streams up. */
+/** Opens two transports that are each other's peer, and waits until both kinds of stream are up. */
 export async function openPair(
   options: Partial<PeerTransportOptions> = {},
 ): Promise<readonly [one: Wire, two: Wire]> {
@@ -152,7 +152,7 @@ export async function openPair(
   return [one, two];
 }
 
-/** Waits until messages of `from` arrive by both streams; until it has them, they may overtake each other. */
+/** Waits until messages from `from` arrive over both streams. Before that, messages may overtake each other. */
 export async function connected(from: Wire, to: Wire): Promise<void> {
   const before = to.sink.probes.length;
   const probe = (): void => {

@@ -40,7 +40,7 @@ function storeOn(backend: MemoryBackend, tokens: SimpleTokens | undefined = new 
 
 const store = (): Store => storeOn(new MemoryBackend());
 
-/** With root and auth enabled, and alice, who is a reader. */
+/** Creates a store with auth enabled, the user root, and the user alice, who has the role reader. */
 function enabled(): Store {
   const made = store();
   made.add("root");
@@ -255,7 +255,7 @@ test("a token is valid until it idles out, its user is changed or deleted, or au
   const { auth, add } = enabled();
   add("none", true);
   expect(auth.authenticate("alice", "AbC", 18, 0)).toBe("AbC.17");
-  // As an etcd 3.5 and an etcd 3.4 number it.
+  // etcd 3.5 and etcd 3.4 give the same token different indexes.
   for (const token of ["AbC.17", "AbC.18"]) {
     expect(auth.callerOfToken(token, 0)).toEqual({ username: "alice", authRevision: auth.revision });
   }

@@ -2,7 +2,10 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { goSortedWith } from "#node/state/auth/go-sort.ts";
 
-/** @param keys Each a character; the last one is added to the others. @returns the places where they were. */
+/**
+ * Sorts the keys, and returns their original positions.
+ * @param keys One character per key. The last key is the one that is added to the others.
+ */
 function sorted(keys: string): string {
   const elements = Array.from(keys, (key, place) => ({ key, place }));
   const added = elements.pop();
@@ -11,7 +14,7 @@ function sorted(keys: string): string {
   return list.map(({ place }) => place).join(" ");
 }
 
-/** Each was printed by Go 1.24. */
+/** The expected orders were printed by Go 1.24. */
 test.for([
   ["0000111222332", "0 1 2 3 6 5 4 7 8 9 12 10 11"],
   ["00000011111111122220", "0 1 2 3 4 5 19 10 8 9 7 11 12 13 14 6 15 16 17 18"],

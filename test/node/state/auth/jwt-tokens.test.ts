@@ -65,7 +65,7 @@ test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
     expect(header).toEqual({ alg: method, typ: "JWT" });
     expect(claims).toEqual({ username: "alice", revision: 17, exp: expect.any(Number) });
     expect(await tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
-    // It is remembered.
+    // The second lookup comes from the cache.
     expect(tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
     await expect(tokens.callerOf(`${token.slice(0, -4)}AAAA`)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
   },

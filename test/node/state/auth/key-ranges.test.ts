@@ -13,7 +13,7 @@ test("KeyRanges covers single keys, adjacent ranges and open-ended ranges", () =
   expect(ranges.covers("foo\0", "")).toBe(false);
   expect(ranges.covers("fo", "")).toBe(false);
   expect(ranges.covers("foo", "foo\0")).toBe(true);
-  // Ranges that touch are one.
+  // Adjacent ranges are merged.
   expect(ranges.covers("b", "cc")).toBe(true);
   expect(ranges.covers("b", "d\0")).toBe(false);
   expect(ranges.covers("y", "\0")).toBe(true);
@@ -77,7 +77,10 @@ test("a permission needs a non-empty key and a range end that is empty, open or 
   expect(isKeyRange("", "")).toBe(false);
 });
 
-/** All keys there are, for a test: up to three characters of three. The first of what is left out of ranges is one of them. */
+/**
+ * The test's keys have up to three characters from this alphabet. The first key that a set of ranges leaves out is
+ * always one of them.
+ */
 const ALPHABET = ["\0", "a", "b"];
 const KEYS = ALPHABET.flatMap((a) => [
   a,

@@ -115,7 +115,7 @@ test("a new leader gives each lease its full TTL plus an election timeout", () =
   lessor.promote(1e9, 1000);
   expect(lessor.takeExpired(1e9 + 10_999)).toEqual([]);
   expect(lessor.timeToLive(1n, 1e9)?.ttl).toBe(11);
-  // Renewed, it has no more than its own time: sooner than it would have been.
+  // A renewal gives the lease only its own TTL, so it now expires sooner than it would have.
   expect(lessor.renew(1n, 1e9)).toEqual({ type: "renewed", ttl: 10 });
   expect(lessor.takeExpired(1e9 + 9999)).toEqual([]);
   expect(lessor.takeExpired(1e9 + 10_000)).toEqual([1n]);
@@ -157,7 +157,7 @@ test("a new leader resumes from a lease's checkpointed TTL, until a renewal clea
   lessor.grant(2n, 300, 0);
   expect(lessor.takeCheckpoints(299_999)).toEqual([]);
   expect(lessor.takeCheckpoints(300_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
-  // It got lost: the next one comes in time.
+  // The checkpoint was lost, and the next one is only due after another interval.
   expect(lessor.takeCheckpoints(599_999)).toEqual([]);
   expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 400 }]);
   lessor.checkpoint(1n, 400, 600_000);
@@ -334,7 +334,7 @@ test("the lessor counts grants, renewals, expiries and revocations", () => {
   expect(lessor.ttls.sum).toBe(40);
 });
 
-/** The lessor's own promise, whatever happens: nothing is offered before its time, and nothing that is due is kept back. */
+/** Whatever happens, the lessor never reports a lease before it expires, and never withholds one that has expired. */
 test("no lease expires early or is missed, compared with a list of all leases", () => {
   const id = fc.bigInt(1n, 8n);
   const step = fc.oneof(

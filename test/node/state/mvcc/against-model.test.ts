@@ -1,4 +1,4 @@
-/** The keyspace against a model that keeps everything and looks at all of it. */
+/** Compares the keyspace with a model that keeps every revision and scans all of them. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeySpacePair, steps } from "./support/key-space-pair.ts";

@@ -15,7 +15,7 @@ function finish(space: KeySpace): void {
   while (space.compactSlice());
 }
 
-/** `2 3t`: what is stored. */
+/** Formats the stored revisions, such as `2 3t`, where `t` marks a tombstone. */
 const storedIn = (backend: MemoryBackend): string =>
   [...backend.revisions(0)].map(({ main, isTombstone }) => `${main}${isTombstone ? "t" : ""}`).join(" ");
 
@@ -24,7 +24,7 @@ function markIn(backend: MemoryBackend, key: string): number | undefined {
   return value === undefined ? undefined : decodeRevisionKey(value).main;
 }
 
-/** a at 2, 3 and 5, deleted at 4 and 6. */
+/** Puts the key `a` at revisions 2, 3 and 5, and deletes it at 4 and 6. */
 function filled(backend: MemoryBackend): KeySpace {
   const space = open(backend);
   for (const step of ["put", "put", "delete", "put", "delete"])

@@ -51,7 +51,7 @@ test("the interval tree handles ten thousand sorted inserts without overflowing 
   for (let at = 0; at < 10_000; at += 1)
     tree.set(String(at).padStart(5, "0"), `${String(at).padStart(5, "0")}~`, at);
   const found: number[] = [];
-  // A list would be as deep as it is long, and recursion along it as deep.
+  // An unbalanced tree would degenerate into a list, and recursing along it would overflow the stack.
   tree.visitContaining("04711/x", (at) => found.push(at) > 0);
   expect(found).toEqual([4711]);
 });

@@ -1,4 +1,4 @@
-/** One test for each rule of a range; what they make together is held to a model in against-model.test.ts. */
+/** One test for each rule of ranges. against-model.test.ts checks combinations of the rules against a model. */
 
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
@@ -24,7 +24,7 @@ function keySpace(): KeySpace {
   return runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
 }
 
-/** `a=1 b=2 of 5 more @7`: what there is, of how many, whether there is more, and the header's revision. */
+/** Formats a response as `a=1 b=2 of 5 more @7`: the pairs, the count, the `more` flag and the header's revision. */
 function textOf({ kvs, count, more, header }: RangeResponse): string {
   const items = kvs.map((kv) => {
     const { key, value } = "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
@@ -33,7 +33,10 @@ function textOf({ kvs, count, more, header }: RangeResponse): string {
   return [...items, "of", String(count), ...(more ? ["more"] : []), `@${header?.revision}`].join(" ");
 }
 
-/** a to d, put at 2 to 5; c again at 6, a deleted at 7. Values are against the order of the keys. */
+/**
+ * Puts a to d at revisions 2 to 5, puts c again at 6, and deletes a at 7. The values sort in the opposite order to the
+ * keys.
+ */
 function filled(): KeySpace {
   const space = keySpace();
   for (const [key, value] of [

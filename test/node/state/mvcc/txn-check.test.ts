@@ -178,7 +178,8 @@ test("the duplicate key check agrees with etcd's rule on random transactions", (
 });
 
 test("a large transaction nested 60 levels deep passes validation", () => {
-  // Each level writes, so that sets are joined at each of them: with all sets copied this would be 60 times 50,000 keys.
+  // Each level writes, so the sets of keys are merged at each level. Copying them each time would cost 60 times 50,000
+  // keys.
   const bottom = (at: number): RequestOp =>
     txnOp(txnOf(Array.from({ length: 50 }, (_, key) => putOp(`${at}/${key}`))));
   const middle = (at: number): RequestOp =>

@@ -1,4 +1,4 @@
-/** One test for each rule of transactions; what they make together is held to a model in against-model.test.ts. */
+/** One test for each rule of transactions. against-model.test.ts checks combinations of the rules against a model. */
 
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "#lib/bytes/latin1.ts";
@@ -31,7 +31,7 @@ function keySpace(...keys: readonly string[]): KeySpace {
   return space;
 }
 
-/** Revisions as the headers have them; `range` with what was found. */
+/** Formats an operation's response with the revision in its header, and for a range also the keys that it found. */
 function lineOf({ responseRange, responsePut, responseDeleteRange, responseTxn }: ResponseOp): string {
   if (responseTxn !== undefined) return `${responseTxn.header?.revision}:${textOf(responseTxn)}`;
   if (responsePut !== undefined) return `put @${responsePut.header?.revision}`;
@@ -87,7 +87,7 @@ describe("revisions in a transaction", () => {
 });
 
 describe("a transaction's compare", () => {
-  /** a of version 2, b with a lease. */
+  /** The key a has version 2, and b has a lease. */
   function filled(): KeySpace {
     const space = keySpace("a", "a");
     space.put(putOf("b", "B", { lease: LEASE }));

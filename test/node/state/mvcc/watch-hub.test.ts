@@ -1,4 +1,6 @@
-/** One test for each rule of watches; what they make together is held to a model in watches-against-model.test.ts. */
+/**
+ * One test for each rule of watches. watches-against-model.test.ts checks combinations of the rules against a model.
+ */
 
 import { describe, expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -25,7 +27,7 @@ class Lab {
     this.space.put(putOf(key, value));
   }
 
-  /** @returns slices that it took. */
+  /** Catches all watches up, and returns the number of slices that this took. */
   catchUp(): number {
     let slices = 1;
     while (runToEnd(this.hub.catchUp())) slices += 1;

@@ -1,4 +1,4 @@
-/** Watches against a model of the history: whatever is slow, compacted, cancelled or replaced meanwhile. */
+/** Compares watches with a model of the history, under slow receivers, compactions, cancellations and snapshots. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { WatchPair, watchSteps } from "./support/watch-pair.ts";

@@ -43,7 +43,7 @@ export class Member {
     return this.machine.apply(request, { index: this.#index, now: 0, isServing: false, ...entry });
   }
 
-  /** @throws RpcError what it is rejected with. */
+  /** Like `serve`, but returns the response. @throws RpcError if the request is rejected. */
   must<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): V3Response {
     const outcome = this.serve(kind, request, caller);
     if (outcome.type === "rejected") throw outcome.error;
@@ -68,7 +68,7 @@ export function requestOf<K extends V3Kind>(
   return newInternalRaftRequest({ header: { id: 1n, ...caller }, [kind]: request });
 }
 
-/** All buckets, one line for each item. */
+/** Formats all buckets, with one line for each item. */
 export function contentsOf(backend: Backend): readonly string[] {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   const keys = [...backend.revisions(0)].map(

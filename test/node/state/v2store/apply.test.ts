@@ -1,4 +1,4 @@
-/** Which request does what to the store (etcd `apply_v2.go`); what comes of it is in the transcripts. */
+/** How each v2 request maps to a store operation (etcd `apply_v2.go`). The transcripts cover the results. */
 import { expect, test } from "vitest";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import type { Event } from "#node/state/v2store/event.ts";

@@ -1,4 +1,4 @@
-/** Beyond the transcripts, which have answers of etcd to the byte. */
+/** Cases of rendering that the transcripts, which have etcd's exact responses, do not cover. */
 import { expect, test } from "vitest";
 import type { Event } from "#node/state/v2store/event.ts";
 import {

@@ -1,4 +1,7 @@
-/** Saved stores of real etcds (`fixtures`, taken of their `.snap` files), and such as nobody should have written. */
+/**
+ * Reads v2 stores that real etcd members saved (`fixtures`, extracted from their `.snap` files), as well as unusual and
+ * invalid ones.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** A save is of the moment at which it began, whatever happens to the store while it is made. */
+/** A save captures the store as it was when the save began, whatever changes while it runs. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
@@ -8,7 +8,7 @@ const FOREVER = { expiration: undefined, refresh: false };
 
 type Change = (store: TreeStore) => unknown;
 
-/** Long, so that few nodes make a piece. */
+/** The values are long, so that a few nodes fill a chunk. */
 const value = (n: number): string => `${n}`.padEnd(20_000, "x");
 const path = fc
   .array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 3 })
@@ -62,7 +62,7 @@ describe("a chunked save of the v2 store", () => {
     );
   });
 
-  /** Directories that make a piece each, in order. */
+  /** Builds a store in which each directory fills one chunk, in order. */
   function big(): TreeStore {
     const store = new TreeStore();
     for (const dir of ["a", "b", "c"]) {

@@ -1,4 +1,4 @@
-/** The tree against a slow and obvious model, on random requests. What etcd itself answers is in the transcripts. */
+/** Compares the tree with a simple reference model, on random requests. The transcripts cover etcd's own responses. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Event } from "#node/state/v2store/event.ts";
@@ -10,7 +10,7 @@ import { Model } from "./support/model.ts";
 const START = 1_700_000_000_000_000_000n;
 const SECOND = 1_000_000_000n;
 
-/** Few names, so that requests meet; one that is hidden. */
+/** There are only a few names, so that requests conflict. One of them is hidden. */
 const path = fc
   .array(fc.constantFrom("a", "b", "_h"), { maxLength: 3 })
   .map((parts) => ["/1", ...parts].join("/"));
@@ -23,7 +23,7 @@ const ttl = fc.record({
   ),
   refresh: fc.boolean(),
 });
-/** An index that may be one of the last. */
+/** Selects one of the most recent indexes. */
 const recent = fc.nat(6);
 
 type Step = (

@@ -6,7 +6,7 @@ import { keyValue, write } from "./key-values.ts";
 
 export interface Opened {
   readonly backend: Backend;
-  /** Closes it and opens the same again; undefined: it keeps nothing. */
+  /** Closes the backend and reopens it. Undefined if the backend is not persistent. */
   readonly again?: () => Promise<Backend>;
 }
 

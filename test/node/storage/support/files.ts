@@ -7,7 +7,7 @@ import type { Backend } from "#node/storage/backend.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { write } from "./key-values.ts";
 
-/** A `member/snap` that is gone when the test has finished. */
+/** Creates a `member/snap` folder that is deleted when the test ends. */
 export function snapFolder(): string {
   const root = mkdtempSync(join(tmpdir(), "quorate-backend-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -16,7 +16,7 @@ export function snapFolder(): string {
   return folder;
 }
 
-/** The bbolt file of a backend that `filling` has filled. */
+/** Fills a backend with `filling`, and returns it as a bbolt file. */
 export async function bboltOf(filling: (backend: Backend) => void): Promise<Buffer> {
   const backend = new MemoryBackend();
   filling(backend);
@@ -26,7 +26,7 @@ export async function bboltOf(filling: (backend: Backend) => void): Promise<Buff
   return Buffer.concat(gathered);
 }
 
-/** Puts revisions up to `last`, as of the log's entry `index`. */
+/** Returns a function that puts the revisions up to `last`, and commits them at the log index `index`. */
 export function fill(last: number, index: number): (backend: Backend) => void {
   return (backend) => {
     for (let main = 2; main <= last; main += 1) write(backend, main, 0);

@@ -1,8 +1,8 @@
-/** Values as the keyspace keeps them. */
+/** Values in the format in which the keyspace stores them. */
 import type { Backend } from "#node/storage/backend.ts";
 import { Writer } from "#wire/proto/wire.ts";
 
-/** A mvccpb.KeyValue with this key and value; without a value: that of a tombstone. */
+/** Encodes an mvccpb.KeyValue with this key and value. Without a value, the result is what a tombstone stores. */
 export function keyValue(key: string, value = ""): Uint8Array {
   const writer = new Writer(key.length + value.length + 20);
   writer.bytes(1, Buffer.from(key));
@@ -10,7 +10,7 @@ export function keyValue(key: string, value = ""): Uint8Array {
   return writer.take();
 }
 
-/** Puts a revision of a key of its own. */
+/** Puts a revision with a unique key. */
 export function write(backend: Pick<Backend, "putRevision">, main: number, sub: number, value = "v"): void {
   backend.putRevision(main, sub, false, keyValue(`key-${main}-${sub}`, value));
 }

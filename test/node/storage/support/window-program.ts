@@ -1,9 +1,9 @@
 /**
- * Writes into a backend until it is killed, or until the disk is full. Entry `n` puts revision `n` and takes away the one
- * that is `WINDOW` before it; so what is there can be told from the consistent index. Says what is durable.
+ * Writes to a backend until it is killed or the disk is full, and prints the indexes that become durable. Entry `n`
+ * puts revision `n` and deletes revision `n - WINDOW`, so the consistent index determines which revisions must exist.
  *
- * The window reuses the space that it frees, so it may never notice a full disk. After SIGUSR2 each entry also adds a value
- * that is never deleted.
+ * The window reuses the space that it frees, so it may never notice a full disk. After SIGUSR2 each entry also adds a
+ * value that is never deleted.
  *
  * With a third argument, the program kills itself as soon as the entry with that index is durable.
  */

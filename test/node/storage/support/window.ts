@@ -3,7 +3,10 @@ import type { Backend } from "#node/storage/backend.ts";
 
 export const WINDOW = 50;
 
-/** Exactly what the entries up to the consistent index have done, or what is not so. */
+/**
+ * Checks that the backend holds exactly the effects of the entries up to its consistent index. Returns a description of
+ * the first difference, if any.
+ */
 export function objectionToWindow(backend: Backend): string | undefined {
   const { consistentIndex: index } = backend;
   const mains = [...backend.revisions(0)].map(({ main }) => main).join(" ");

@@ -30,7 +30,7 @@ export class EchoClient {
     onTestFinished(() => this.client.close());
   }
 
-  /** @throws ServiceError */
+  /** Makes a unary call. @throws ServiceError */
   ask(
     method: string,
     message: Uint8Array,
@@ -63,13 +63,13 @@ export class EchoClient {
     });
   }
 
-  /** @returns all answers. @throws ServiceError */
+  /** Calls the server-streaming method, and returns all its responses. @throws ServiceError */
   many(message: Uint8Array): Promise<Buffer[]> {
     const call = this.client.makeServerStreamRequest(`${ECHO}/Many`, toBuffer, same, message);
     return collect(call);
   }
 
-  /** @returns the answer to all messages. */
+  /** Calls the client-streaming method, and returns its single response. */
   count(messages: readonly Uint8Array[]): Promise<string> {
     return new Promise((resolve, reject) => {
       const call = this.client.makeClientStreamRequest(
@@ -86,7 +86,7 @@ export class EchoClient {
     });
   }
 
-  /** @returns the response to each message. */
+  /** Calls the bidirectional method, and returns the response to each message. */
   chat(messages: readonly Uint8Array[]): Promise<Buffer[]> {
     const call = this.client.makeBidiStreamRequest(`${ECHO}/Chat`, toBuffer, same);
     for (const message of messages) call.write(message);

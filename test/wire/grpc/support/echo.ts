@@ -11,8 +11,9 @@ export const MANY = 1000;
 const same = (bytes: Uint8Array): Uint8Array => bytes;
 
 /**
+ * Creates the methods of the echo service.
  * @param onNever Called for each call that gets no response. `Never` waits for cancellation, `Stuck` is a stream that
- *   reads nothing, and `Ignore` ignores cancellation.
+ * reads nothing, and `Ignore` ignores cancellation.
  */
 export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
   return new Map<string, Method>([

@@ -68,7 +68,7 @@ export function codeOf({ type, payload }: Seen): string {
 export class RawClient {
   readonly socket: Socket;
   readonly #log = new FrameLog();
-  /** SETTINGS that were sent, each of which is acknowledged. */
+  /** The number of SETTINGS frames that were sent. The server acknowledges each of them. */
   #settingsSent = 0;
   #wake: () => void = () => {};
 
@@ -82,7 +82,10 @@ export class RawClient {
     socket.on("error", () => {});
   }
 
-  /** @param hello The first bytes to send. */
+  /**
+   * Connects to a server.
+   * @param hello The first bytes to send.
+   */
   static async connect(port: number, hello: Uint8Array | undefined = HELLO): Promise<RawClient> {
     const socket = connect(port, "127.0.0.1");
     onTestFinished(() => {
@@ -138,12 +141,12 @@ export class RawClient {
     return Object.fromEntries(all.flatMap((name, at) => (at % 2 === 0 ? [[name, all[at + 1] ?? ""]] : [])));
   }
 
-  /** @returns the code of the RST_STREAM of a stream. */
+  /** Waits for the RST_STREAM of a stream, and returns its code. */
   async reset(streamId: number): Promise<string> {
     return codeOf(await this.until((seen) => seen.streamId === streamId && seen.type === "rstStream"));
   }
 
-  /** @returns code and text of the GOAWAY that ends the connection. */
+  /** Waits for the GOAWAY that ends the connection, and returns its code and text. */
   async goAway(): Promise<readonly [code: string, text: string]> {
     const seen = await this.until(({ type, payload }) => type === "goAway" && payload.readUInt32BE(4) !== 0);
     if (!this.socket.destroyed) {

@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
-/** A GET of nothing, with what is given. */
+/** Builds a GET with an empty path, and overrides it with the given fields. */
 export function request(fields: Partial<Request>): Request {
   return { ...EMPTY_REQUEST, id: 0n, method: "GET", path: "", ...fields };
 }

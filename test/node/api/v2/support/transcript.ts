@@ -1,6 +1,6 @@
 /**
- * Requests and their whole answers as text: what etcd said once is what the API has to say. One transcript begins on a
- * new cluster of one member and goes from top to bottom.
+ * Replays transcripts: requests with the complete responses that etcd gave, which our API must reproduce. Each runs on a
+ * new single-member cluster, from top to bottom.
  *
  *     # A comment.
  *     > PUT /v2/keys/foo value=bar
@@ -11,14 +11,14 @@
  *     {"action":"set",…}
  *
  * A request's body is a form unless a line `| Name: value` below it says otherwise; `\n` in it is a line end. The client
- * leaves when it has as many lines as `| Lines: N` says. `$TOKEN` is the last token that was handed out.
+ * disconnects after N lines if there is a line `| Lines: N`. `$TOKEN` is the last auth token that was issued.
  */
 import { request } from "node:http";
 import { maskJsonSyntaxErrors } from "#test/node/api/support/json-errors.ts";
 
 export interface Place {
   readonly port: number;
-  /** Shown as `$CLUSTER`, `$MEMBER`, `$PEER`, `$CLIENT`. */
+  /** These values are shown as `$CLUSTER`, `$MEMBER`, `$PEER` and `$CLIENT`. */
   readonly clusterId: string;
   readonly memberId: string;
   readonly peerUrl: string;
@@ -36,7 +36,10 @@ interface Ask {
   readonly lines: number;
 }
 
-/** The same every time, or never the same; `access.test.ts` has the first three. */
+/**
+ * Headers that are omitted from transcripts, because they are either the same in every response or different in every
+ * run.
+ */
 const LEFT_OUT = [
   "access-control-allow-headers",
   "access-control-allow-methods",
@@ -44,7 +47,7 @@ const LEFT_OUT = [
   "date",
 ];
 
-/** Sends a transcript's requests. @returns the transcript with the answers that came. */
+/** Sends a transcript's requests, and returns the transcript with the actual responses. */
 export async function replay(transcript: string, place: Place): Promise<string> {
   const lines: string[] = [];
   const tokens: string[] = [];
@@ -75,7 +78,10 @@ function parse(line: string, extra: readonly string[], place: Place, token: stri
   return { method, target, headers, body: body === '""' ? "" : body, lines };
 }
 
-/** @param tokens Those that were handed out; takes those of the answer. */
+/**
+ * Sends one request, and returns its response as text.
+ * @param tokens The auth tokens issued so far. Any token in this response is appended.
+ */
 function answerTo(ask: Ask, place: Place, tokens: string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const outgoing = request(

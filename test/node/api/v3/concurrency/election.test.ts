@@ -1,4 +1,4 @@
-/** Elections, as the server holds them for clients. */
+/** The Election service. */
 
 import { expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -23,7 +23,7 @@ async function campaign({ api }: Opened, lease: bigint, value: string, call?: Te
   return leader;
 }
 
-/** `KEY=VALUE` */
+/** Returns the leader as `KEY=VALUE`. */
 async function leaderOf({ api }: Opened): Promise<string> {
   const { kv } = await ask(api, LEADER, { name });
   if (kv === undefined || "encoded" in kv) throw new Error("no leader");
@@ -47,7 +47,7 @@ test("an election's leader can proclaim and resign, and the next candidate then 
   expect(await refusalOf(ask(api, PROCLAIM, { leader: first, value: bytes("x") }))).toBe(
     "2 election: not leader",
   );
-  // Nothing to give up any more.
+  // Resigning a second time changes nothing.
   expect((await ask(api, RESIGN, { leader: first })).header?.revision).toBe(5);
 });
 
@@ -88,7 +88,7 @@ const said = (stream: TestStream): readonly string[] =>
     return `${text(kv.key)}=${text(kv.value)}@${header?.revision}`;
   });
 
-/** Also what the hub tells of the history. */
+/** Lets pending work finish, including the delivery of past events by the watch hub. */
 async function settle({ node }: Opened): Promise<void> {
   for (let i = 0; i < 5; i += 1) {
     await turns();

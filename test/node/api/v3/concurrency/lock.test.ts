@@ -1,4 +1,4 @@
-/** Locks, as the server takes them for clients. */
+/** The Lock service. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";

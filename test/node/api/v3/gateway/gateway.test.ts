@@ -27,7 +27,7 @@ const RANGE = "/etcdserverpb.KV/Range";
 const WATCH = "/etcdserverpb.Watch/Watch";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 
-/** A range that is answered when the test likes. */
+/** Fakes a Range method that responds only when the test tells it to. */
 function heldRange(): {
   readonly methods: Map<string, ReturnType<typeof unary>>;
   readonly called: Promise<Call>;
@@ -42,7 +42,7 @@ function heldRange(): {
   return { methods: new Map([[RANGE, method]]), called: called.promise, answer: answered.resolve };
 }
 
-/** A stream that the test has in its hands. */
+/** Fakes a Watch method, and hands its stream to the test. */
 function heldWatch(): {
   readonly methods: Map<string, ReturnType<typeof bidiStream>>;
   readonly opened: Promise<ServerStream<WatchRequest, WatchResponse>>;
@@ -70,7 +70,7 @@ async function textOf(incoming: IncomingMessage): Promise<string> {
   return text;
 }
 
-/** One message of a stream. */
+/** Waits for the next message of a stream. */
 const message = (stream: ServerStream<WatchRequest, WatchResponse>): Promise<WatchRequest> =>
   new Promise((resolve) => {
     stream.onMessage(resolve);
@@ -104,7 +104,7 @@ test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
     '{"error":"context deadline exceeded","code":4,"message":"context deadline exceeded"}',
   ]);
   expect((await called).isCanceled).toBe(true);
-  // Too late: nobody waits for it.
+  // This response comes after the deadline, and must be ignored.
   answer(newRangeResponse());
   expect(counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded]);
 });
@@ -115,7 +115,7 @@ test("the gateway does not expire a deadline that exceeds the timer range", asyn
   const headers = { "Grpc-Timeout": "1000H" };
   const asked = fetch(`${url}/v3/kv/range`, { method: "POST", body: "{}", headers });
   const call = await called;
-  // A timer that is set to too much ends after 1 ms, before this one.
+  // A timer whose delay overflows fires after 1 ms, so it would fire before this one.
   await new Promise((resolve) => setTimeout(resolve, 2));
   expect(call.isCanceled).toBe(false);
   answer(newRangeResponse());

@@ -1,4 +1,7 @@
-/** Replays responses recorded from etcd 3.5; `test/interop/v3/gateway.test.ts` asks a real one again. */
+/**
+ * Replays responses recorded from etcd 3.5. `test/interop/v3/gateway.test.ts` checks the recordings against a real
+ * etcd.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

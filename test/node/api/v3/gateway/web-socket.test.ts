@@ -30,7 +30,8 @@ const WATCH = JSON.stringify({ create_request: { key: "YQ==" } });
 test("WebSocket messages form the request body, and each response line is sent as a message", async () => {
   const gateway = await serveGateway();
   const { socket, received } = await connect(gateway, "/v3/watch");
-  // A value may go on in the next message, but not in the middle of a word: there is a newline between them.
+  // A JSON value may continue in the next message, but not in the middle of a token, because messages are joined with a
+  // newline.
   socket.send(WATCH.slice(0, 1));
   socket.send(Buffer.from(WATCH.slice(1) + WATCH));
   expect(await received(2)).toEqual([

@@ -1,4 +1,4 @@
-/** Calls and streams without a transport: what a client sends and sees. */
+/** Fake gRPC calls and streams, for calling the API without a transport. */
 
 import { getEventListeners } from "node:events";
 import { Lane } from "#lib/limits/scheduler.ts";
@@ -31,7 +31,7 @@ export class TestCall implements Call {
     return this.#controller.signal;
   }
 
-  /** The listeners for cancellation. */
+  /** The number of cancellation listeners. */
   get listenerCount(): number {
     return this.#listeners.length + getEventListeners(this.signal, "abort").length;
   }
@@ -57,11 +57,11 @@ export class TestCall implements Call {
   }
 }
 
-/** The server's end of a stream, with the client's hands on it. */
+/** The server's end of a stream, with extra methods that let the test act as the client. */
 export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly call: TestCall;
   readonly written: Uint8Array[] = [];
-  /** How many messages the client takes before it stops to read. */
+  /** How many messages the client accepts before it stops reading. */
   room = Number.POSITIVE_INFINITY;
   isPaused = false;
   status: RpcError | "ok" | undefined = undefined;
@@ -123,7 +123,7 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
     this.status ??= error;
   }
 
-  /** From the client. */
+  /** Sends a message from the client. */
   send(message: Uint8Array): void {
     this.#waiting.push(message);
     this.#deliver();
@@ -134,7 +134,7 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#deliver();
   }
 
-  /** The client has read on. */
+  /** Lets the client continue reading. */
   drain(room = Number.POSITIVE_INFINITY): void {
     this.room = room;
     this.#onDrain?.();
@@ -160,7 +160,7 @@ export interface Method<Request, Response> {
   readonly decodeResponse: Decode<Response>;
 }
 
-/** @throws RpcError, by the promise. */
+/** Calls a unary method. The promise rejects with an `RpcError` if the call fails. */
 export async function ask<Request, Response>(
   api: Pick<V3Api, "methods">,
   { path, encodeRequest, decodeResponse }: Method<Request, Response>,
@@ -198,7 +198,7 @@ export function openServerStream(
   return stream;
 }
 
-/** `12 mvcc: …`: code and text. */
+/** Waits for a call that must fail, and returns its code and message, such as `12 mvcc: …`. */
 export async function refusalOf(asking: Promise<unknown>): Promise<string> {
   try {
     await asking;

@@ -1,4 +1,4 @@
-/** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
+/** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
 import type { Member } from "#etcd/members/member.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -50,14 +50,14 @@ export class TestNode implements V3NodePort {
     readonly request: unknown;
     readonly caller: Caller | undefined;
   }[] = [];
-  /** Given to `transferLeadership`. */
+  /** The targets that were passed to `transferLeadership`. */
   readonly transfers: bigint[] = [];
   linearized = 0;
-  /** The token of whoever promoted last. */
+  /** The auth token of the last promotion. */
   promotedBy: string | undefined;
-  /** Thrown by what would have to wait for the cluster. */
+  /** If set, every operation that would wait for the cluster throws this error. */
   failure: RpcError | undefined = undefined;
-  /** Before anything is applied, and before `linearize` resolves: other members are heard of. */
+  /** Called before a proposal is applied and before `linearize` resolves, to simulate entries from other members. */
   catchUp: (() => void) | undefined = undefined;
   /** Called just before a proposal is applied. */
   beforeApply: ((kind: V3Kind) => void) | undefined = undefined;

@@ -56,7 +56,7 @@ export const text = (value: Uint8Array): string => Buffer.from(value).toString("
 
 export const ROOT_PASSWORD = "r";
 
-/** Users `root`, and `alice` who may read and write what begins with `a`; then auth is on. */
+/** Adds `root`, and `alice`, who may read and write the keys that begin with `a`. Then enables auth. */
 export async function enableAuth(api: V3Api): Promise<void> {
   const options = undefined;
   await ask(api, USER_ADD, { name: "root", password: ROOT_PASSWORD, options, hashedPassword: "" });
@@ -69,13 +69,13 @@ export async function enableAuth(api: V3Api): Promise<void> {
   await ask(api, AUTH_ENABLE, {});
 }
 
-/** @returns A call with the user's token. */
+/** Authenticates a user. Returns a function that creates calls with that user's token. */
 export async function callOf(api: V3Api, name: string, password: string): Promise<() => TestCall> {
   const { token } = await ask(api, AUTHENTICATE, { name, password });
   return () => new TestCall("", { token });
 }
 
-/** The values of keys. */
+/** Reads the value of a key. */
 export async function valueOf(api: V3Api, key: string, call?: TestCall): Promise<string | undefined> {
   const { kvs } = await ask(api, RANGE, newRangeRequest({ key: bytes(key) }), call);
   const [kv] = kvs;

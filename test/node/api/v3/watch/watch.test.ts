@@ -1,4 +1,4 @@
-/** Streams of watches: names, answers in their order, progress, fragments, who may watch, and clients that read slowly. */
+/** Watch streams: IDs, the order of responses, progress, fragments, permissions and slow readers. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -35,7 +35,7 @@ function put(node: TestNode, key: string, value = ""): void {
   node.applyNow("put", newPutRequest({ key: bytes(key), value: bytes(value) }));
 }
 
-/** Takes what was written: `ID@REVISION flags KEY=VALUE …`. */
+/** Removes the responses that have been written, and formats each as `ID@REVISION flags KEY=VALUE …`. */
 function said(stream: TestStream): readonly string[] {
   return stream.written.splice(0).map((answer) => line(decodeWatchResponse(answer)));
 }
@@ -246,7 +246,7 @@ test("a watch requires read permission for its whole range", async () => {
 test("watch requests are paused until the caller's token has been checked", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  // About an entry that this member has not applied.
+  // The token refers to an entry that this member has not applied yet.
   const stream = openStream(api, WATCH, new TestCall(WATCH, { token: `abc.${node.applied + 5}` }));
   create(stream, "a");
   create(stream, "b");

@@ -1,4 +1,4 @@
-/** Requests of all kinds on few keys, so that they meet. */
+/** Generates requests of all kinds on only a few keys, so that they conflict. */
 import * as fc from "fast-check";
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
@@ -14,11 +14,11 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 
 export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];
-/** The last one is granted to nobody. */
+/** The last of these leases is never granted. */
 export const LEASES: readonly bigint[] = [1n, -2n, 7n];
 
 export const key = fc.constantFrom(...KEYS);
-/** None, open, or another key: also one that is not greater. */
+/** No range end, an open one, or another key, which may also sort before the start. */
 export const rangeEnd = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
 const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(bytesOfLatin1);
 const value = bytes(fc.constantFrom("", "x", "y", "\xff"));

@@ -1,4 +1,4 @@
-/** A keyspace and its model, to which the same is done. */
+/** Applies the same operations to a keyspace and to its model. */
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
@@ -66,7 +66,7 @@ export const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ type: "restart" } as const) },
 );
 
-/** An answer as its bytes, or what it was rejected with. */
+/** Returns the bytes of a response as a string, or the error message if the request is rejected. */
 function outcomeOf(run: () => Uint8Array): string {
   try {
     return latin1Of(run());
@@ -178,7 +178,7 @@ export class KeySpacePair {
     try {
       checkTxn(request, 128);
     } catch {
-      // It never gets into the log.
+      // A transaction that fails validation never gets into the log.
       return;
     }
     const { keySpace, model } = this;

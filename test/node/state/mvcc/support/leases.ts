@@ -1,4 +1,4 @@
-/** Leases that are there or not, and which keys they have. */
+/** A fake lessor that only knows which leases exist, and which keys are attached to them. */
 import type { KeyLeases } from "#node/state/mvcc/key-store.ts";
 
 export class PlainLeases implements KeyLeases {

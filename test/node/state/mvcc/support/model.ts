@@ -1,6 +1,6 @@
 /**
- * The keyspace as slowly and obviously as it can be written: the whole history in one list, of which nothing is ever
- * removed, and every question answered by going through it.
+ * A simple reference model of the keyspace. It keeps the whole history in one list, never removes anything, and scans
+ * that list for every read.
  */
 
 import { latin1Of } from "#lib/bytes/latin1.ts";
@@ -27,7 +27,7 @@ export interface ModelChange {
   readonly key: string;
   readonly main: number;
   readonly sub: number;
-  /** Undefined: deleted. */
+  /** Undefined if the key was deleted. */
   readonly kv: KeyValue | undefined;
 }
 
@@ -54,7 +54,7 @@ export class Model {
     return this.history.findLast((change) => change.key === key && change.main <= revision);
   }
 
-  /** All that is there at a revision, in the order of the keys. */
+  /** Returns the keys that exist at a revision, in key order. */
   all(revision: number, start = "", end = "\0"): KeyValue[] {
     const keys = [...new Set(this.history.map(({ key }) => key))]
       .filter((key) => isIn(key, start, end))
@@ -66,7 +66,7 @@ export class Model {
   kept(revision: number): ModelChange[] {
     return this.history.filter((change) => {
       if (change.main > revision) return true;
-      // The newest one of its key up to then stays, but a tombstone only if it is of this very revision.
+      // Each key's newest change up to that revision stays. A tombstone only stays if it has exactly that revision.
       return (
         this.newest(change.key, revision) === change && (change.kv !== undefined || change.main === revision)
       );
@@ -111,7 +111,7 @@ export class Model {
     if (revision < this.compactRevision) throw RPC_ERRORS.compacted;
   }
 
-  /** In a transaction a revision below 0 is one of the past. */
+  /** In a transaction, a negative revision counts as a past revision, and not as the current one. */
   #checkRangeOp(request: RangeRequest): void {
     if (request.revision < 0 && request.revision < this.compactRevision) throw RPC_ERRORS.compacted;
     this.checkRange(request);
@@ -137,7 +137,9 @@ export class Model {
     this.#end();
   }
 
-  /** @returns the response, or the error of a failed read after the writes were applied. */
+  /**
+   * Applies a transaction. Returns the response, or the error of a read that failed although the writes were applied.
+   */
   txn(request: TxnRequest, isServing: boolean): { response: TxnResponse } | { error: unknown } {
     const chosen = new Map<TxnRequest, boolean>();
     this.#choose(request, chosen);

@@ -1,4 +1,4 @@
-/** Requests, as few words as they need. Keys and values are latin1 strings. */
+/** Short builders for v3 requests. Keys and values are latin1 strings. */
 import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
@@ -39,7 +39,7 @@ export const deleteOp = (...args: Parameters<typeof deleteOf>): RequestOp =>
   newRequestOp({ requestDeleteRange: deleteOf(...args) });
 export const txnOp = (requestTxn: TxnRequest): RequestOp => newRequestOp({ requestTxn });
 
-/** Without conditions, so that `success` is done. */
+/** By default the transaction has no conditions, so `success` runs. */
 export const txnOf = (
   success: readonly RequestOp[],
   compare: readonly Compare[] = [],

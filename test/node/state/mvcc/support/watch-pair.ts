@@ -1,4 +1,4 @@
-/** A keyspace with watches and a model of its history, which says what they are to be told. */
+/** A keyspace with watches, and a model of its history that predicts the events of each watch. */
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
@@ -224,7 +224,7 @@ export class WatchPair {
       });
   }
 
-  /** A snapshot of a member that has applied more. */
+  /** Installs a snapshot from a member that has also applied these requests. */
   #install(requests: readonly PutRequest[]): void {
     this.keySpace = this.#opened();
     for (const request of requests)
@@ -269,7 +269,7 @@ export class WatchPair {
     return runToEnd(KeySpace.opening(this.backend, new PlainLeases(this.ids)));
   }
 
-  /** Rejected by ours: not done by the model, either. */
+  /** Applies a request to the keyspace and then to the model, unless the keyspace rejects it. */
   #both(ours: () => unknown, theirs: () => unknown): void {
     try {
       ours();

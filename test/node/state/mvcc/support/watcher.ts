@@ -11,7 +11,7 @@ export interface Told {
   readonly lines: readonly string[];
 }
 
-/** `put a=x @3 v2` or `delete a @4`, and ` was x @2` behind it where the event says what was before. */
+/** Formats an event as `put a=x @3 v2` or `delete a @4`, followed by ` was x @2` if it has a previous value. */
 export function eventLine(type: "put" | "delete", kv: KeyValue, prevKv: KeyValue | undefined): string {
   const text =
     type === "put" ? `=${latin1Of(kv.value)} @${kv.modRevision} v${kv.version}` : ` @${kv.modRevision}`;
@@ -29,7 +29,7 @@ export class Watcher implements WatchReceiver {
   isReady = true;
   readonly told: Told[] = [];
   readonly compactedAt: Map<Watch, number> = new Map();
-  /** Called with each batch, before it is noted. */
+  /** Called with each batch, before it is recorded. */
   onEvents: ((watch: Watch, batch: WatchBatch) => void) | undefined;
 
   events(watch: Watch, batch: WatchBatch): void {

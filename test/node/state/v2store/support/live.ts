@@ -1,4 +1,4 @@
-/** Transcripts asked of a real etcd: see `transcript.ts`. */
+/** Runs transcripts against a real etcd. `transcript.ts` describes their format. */
 import { once } from "node:events";
 import { type ClientRequest, get, request as httpRequest, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
@@ -60,7 +60,7 @@ export class LiveStore {
     const [response] = (await once(request, "response")) as [IncomingMessage];
     if (response.statusCode !== 200) return `${response.statusCode} ${(await textOf(response)).trimEnd()}`;
     const lines = createInterface({ input: response })[Symbol.asyncIterator]();
-    // Closed at the end, when it may still be open.
+    // The watch may still be open when the test ends and destroys it.
     response.on("error", () => undefined);
     request.on("error", () => undefined);
     this.#watches.set(name, { request, lines });

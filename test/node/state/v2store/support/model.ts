@@ -1,9 +1,9 @@
-/** The v2 keyspace as one would keep it on paper: a list of paths. Slow and obvious; it answers in etcd's JSON. */
+/** A simple reference model of the v2 keyspace: a flat list of paths. Its responses use etcd's JSON. */
 import type { TtlOptions } from "#node/state/v2store/tree-store.ts";
 import { V2_ERRORS, type V2ErrorName } from "#node/state/v2store/v2-error.ts";
 
 interface Entry {
-  /** Undefined: a directory. */
+  /** Undefined for a directory. */
   readonly value: string | undefined;
   readonly created: number;
   readonly modified: number;
@@ -30,7 +30,7 @@ export interface ModelWatch {
 }
 
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
-/** `/1/a/b`: `/1`, `/1/a`, `/1/a/b`. */
+/** Returns `/1`, `/1/a` and `/1/a/b` for `/1/a/b`. */
 const prefixesOf = (path: string): string[] => {
   const names = path.split("/").slice(1);
   return names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
@@ -207,7 +207,7 @@ export class Model {
   ): string {
     const event = this.#event(action, node, prev);
     for (const { path: watched, recursive, told } of isRefresh ? [] : this.watches) {
-      // Twice, where the very node that is watched goes: as one that went, and as one that changed.
+      // A watch whose own node is deleted gets the event twice: once for the removal, and once for the change.
       if (gone.includes(watched)) told.push(event);
       if (watched === path) told.push(event);
       else if (recursive && isBelow(path, watched) && !isHiddenBelow(path, watched)) told.push(event);

@@ -1,11 +1,11 @@
 /**
- * Transcripts: what etcd 3.4.23 answered to v2 requests, asked of our store. In the format of `test/raft/support/datadriven.ts`:
+ * Replays etcd 3.4.23's v2 transcripts on our store. They use the format of `test/raft/support/datadriven.ts`:
  *
  * - `requests`: one `METHOD /key?query [form]` a line; each gives a line with status and body.
  * - `watch NAME`: the same for a `wait=true`, which is left open. No output, or the rejection.
  * - `events NAME COUNT`: COUNT events of that watch, one a line.
- * - `expire SECONDS /key …`: goes on until these keys are gone, the last of which expires after SECONDS.
- * - `stats`: the store's statistics, without those of reads: etcd looks for its users' rights there.
+ * - `expire SECONDS /key …`: waits until these keys are gone, the last of which expires after SECONDS.
+ * - `stats`: the store's statistics, without the read counters, because etcd's own permission checks count as reads.
  */
 
 import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
@@ -35,7 +35,7 @@ export function withoutTimes(body: string): string {
   return body.replaceAll(/"expiration":"[^"]*"/g, '"expiration":"T"');
 }
 
-/** Reads are left out. */
+/** Removes the read counters from the statistics. */
 export function withoutReads(stats: string): string {
   return stats.replaceAll(/"gets\w+":\d+,/g, "");
 }
@@ -44,7 +44,7 @@ export function request(fields: Partial<Request>): Request {
   return { ...EMPTY_REQUEST, id: 0n, method: "PUT", path: "/1", ...fields };
 }
 
-/** A store as a fresh cluster of one has it when it serves its first client: at index 3. */
+/** Creates the store as a new single-member cluster has it when it serves its first client, at index 3. */
 export function freshStore(): TreeStore {
   const store = new TreeStore();
   const cluster = new Cluster(1n, store);
@@ -61,7 +61,7 @@ export function freshStore(): TreeStore {
   return store;
 }
 
-/** `METHOD /key?query form`, as the v2 API makes a request of it. */
+/** Parses `METHOD /key?query form` into a request, as the v2 API would. */
 function parseLine(line: string, now: bigint): Request {
   const [method = "", target = "", form = ""] = line.split(" ");
   const [path = "", query = ""] = target.split("?");

@@ -1,6 +1,6 @@
 import type { Place } from "#test/node/api/v2/support/transcript.ts";
 
-/** Where the gateway is, with what differs from one server to the next in what it says. */
+/** Adds masks for the values in the gateway's responses that differ from one server to the next. */
 export function gatewayPlace(place: Place): Place {
   return {
     ...place,

@@ -21,11 +21,14 @@ export interface ServedGateway {
   readonly node: TestNode;
   readonly port: number;
   readonly url: string;
-  /** By path of the method. */
+  /** The counters, by method path. */
   readonly counted: ReadonlyMap<string, Counted>;
 }
 
-/** @param methods In place of the API's, by path. */
+/**
+ * Serves the gateway on a free port.
+ * @param methods Methods that replace the API's own, by path.
+ */
 export async function serveGateway(
   options: Partial<JsonGatewayOptions> = {},
   methods: Methods = new Map(),
