@@ -3,7 +3,7 @@
  * `{TOKEN}` stands for a token's DNS label.
  *
  * serve ZONE… [allow=DOMAIN] [ns=NAME] [address=IP] [client-port=N]   a new server over an empty registry
- * create TOKEN size=N [domain=D] [custom]    register TOKEN VALUE    remove TOKEN NAME    retire TOKEN
+ * create TOKEN size=N [domain=D] [custom]    register TOKEN VALUE    remove TOKEN NAME    delete TOKEN
  * ask NAME TYPE [class=N] [opcode=N] [edns=SIZE] [version=N] [do] [options=HEX] [opts=2] [tcp] [flags=HEX]
  * send HEX [tcp]       any bytes; the answer as bytes        transfer ZONE
  */
@@ -49,7 +49,7 @@ class Session {
       case "remove":
         this.#discovery.remove(first, second);
         return "";
-      case "retire":
+      case "delete":
         this.#discovery.retire(first);
         return "";
       case "ask":
@@ -88,7 +88,7 @@ class Session {
     }
   }
 
-  /** Asks twice: the second answer comes from the wire cache and must be the same bytes. */
+  /** Sends the query twice. The second answer comes from the wire cache, and must have the same bytes. */
   async #answer(message: Buffer, plain: readonly string[]): Promise<DnsReply> {
     const transport: Transport = plain.includes("tcp") ? "tcp" : "udp";
     const reply = await this.#current.respond(message, transport);
@@ -124,7 +124,7 @@ function question(name: string, type: string, plain: readonly string[], options:
   });
 }
 
-/** @returns the script with what its commands print now. */
+/** Runs a script, and returns it with the output that its commands print now. */
 async function replay(script: string): Promise<string> {
   const session = new Session();
   const tokens = new Map(

@@ -143,7 +143,7 @@ test("forged, foreign and malformed messages create nothing", async () => {
   expect((await read()).cause).toContain("no such token");
 });
 
-test("a stranger cannot delete a token by posting to the URL of a token of their own", async () => {
+test("an attacker cannot delete a token by posting to the URL of a token of their own", async () => {
   const { app, key, send, read, now } = await open();
   await send(descriptor(now));
   const { ownToken, envelope } = signAsStranger(key.token, { purpose: "deletion", time: now });
@@ -176,7 +176,7 @@ test("a current report creates a lost token with its settings, and no descriptor
   expect(await status()).toMatchObject({ label: "prod", domain: "example.com", size: 5, missing: 4 });
 });
 
-test("of the tokens that ask for a domain at once, one gets it", async () => {
+test("if several tokens claim a domain at once, only one gets it", async () => {
   const { app, send, now } = await open({ allowedDomains: ["example.com"] });
   const a = new TokenKey();
   const b = new TokenKey();
@@ -266,7 +266,7 @@ test("without --report-ttl, a reported token does not expire", async () => {
 });
 
 test.for([{}, { domain: "example.com" }])(
-  "--report-ttl does not shorten the life of a token with %j",
+  "--report-ttl does not shorten the lifetime of a token with %j",
   async (more) => {
     const { send, status, now } = await open({ reportTtlMs: 1, allowedDomains: ["example.com"] });
     await send(descriptor(now, more));
@@ -304,7 +304,7 @@ test("a report resizes within --max-size, and needs URLs that DNS can use", asyn
   );
 });
 
-test("a stranger's replay of a registration leaves no refusal", async () => {
+test("a registration that an attacker replays is not recorded as a refusal", async () => {
   const { send, status, clock, now } = await open();
   await send(descriptor(now));
   await send(registration(now, 1));
@@ -354,7 +354,8 @@ test("the page of a signed token offers only quorate's commands, at every stage"
     (await (await app.request(path, { headers: { accept: "text/html" } })).text()).replaceAll("&quot;", '"');
   expect(await page()).toContain("quorate adopt");
   // Pages use the real clock.
-  const now = (clock.now = Date.now());
+  const now = Date.now();
+  clock.now = now;
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)]) {
     expect(await send(message)).toBe(200);
     expect(await page()).toContain(
@@ -453,7 +454,7 @@ test("a founder can change its name, but not once the token is complete", async 
   expect(await status()).toMatchObject({ state: "complete", members: [{ name: "renamed" }, { name: "m2" }] });
 });
 
-test("of two founders with different protection that register at once, only one gets a place", async () => {
+test("if two founders with different protection register at once, only one is accepted", async () => {
   const { send, now } = await open();
   await send(descriptor(now, { size: 2 }));
   const statuses = await Promise.all([

@@ -213,7 +213,8 @@ describe("updating the registry", () => {
 
   test("notifies listeners once and in order, with a growing serial that all front ends share", async () => {
     const { registry, peer } = await open();
-    const [heard, serials]: [unknown[], number[]] = [[], [peer.index]];
+    const heard: unknown[] = [];
+    const serials = [peer.index];
     peer.listeners.add(({ before, after }, index) => heard.push([before, after, index]));
     registry.listeners.add(() => serials.push(registry.index));
     const empty = await mint(registry);

@@ -21,13 +21,13 @@ import { folderStorage } from "#test/support/folder-storage.ts";
 import { temporaryFolder } from "#test/support/temporary-folder.ts";
 import type { RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 
-/** `Place` holds one registry: it is a data directory or an etcd cluster. */
-export interface CrashableStore<Place> {
-  readonly create: () => Place;
-  readonly storage: (place: Place) => Storage<Place>;
-  readonly open: (place: Place) => Promise<Registry>;
-  readonly openSource: (place: Place) => Promise<CopySource>;
-  readonly openTarget: (place: Place) => Promise<CopyTarget>;
+/** `Location` is where a registry is stored: a data directory or an etcd cluster. */
+export interface CrashableStore<Location> {
+  readonly create: () => Location;
+  readonly storage: (location: Location) => Storage<Location>;
+  readonly open: (location: Location) => Promise<Registry>;
+  readonly openSource: (location: Location) => Promise<CopySource>;
+  readonly openTarget: (location: Location) => Promise<CopyTarget>;
 }
 
 export const SQLITE: CrashableStore<string> = {

@@ -1,4 +1,7 @@
-/** The crash tests that run with both stores. The etcd store is in memory and quick, and the tests of SQLite are in test/stress. */
+/**
+ * The crash tests that run with both stores. The etcd store is in memory and quick, whereas the SQLite runs are in
+ * test/stress.
+ */
 import { expect } from "vitest";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
@@ -12,18 +15,18 @@ import { RegistryHistory, type VisibleTokens } from "./registry-history.ts";
  * @param backUp Backs a registry up, and opens the backup.
  * @param open Opens the registry of the running service.
  */
-export async function crashDuringExpiry<Place>(
-  store: CrashableStore<Place>,
-  backUp: (place: Place) => Promise<Registry>,
-  place = store.create(),
+export async function crashDuringExpiry<Location>(
+  store: CrashableStore<Location>,
+  backUp: (location: Location) => Promise<Registry>,
+  location = store.create(),
   open = store.open,
 ): Promise<string[]> {
   const history = new RegistryHistory();
-  const registry = await open(place);
+  const registry = await open(location);
   const discovery = await history.start(registry);
   await history.writePast(discovery);
   const steps = await crashAtEveryStep({
-    storage: store.storage(place),
+    storage: store.storage(location),
     model: history.model,
     async run(step) {
       const housekeep = registry.housekeep.bind(registry);
@@ -46,7 +49,7 @@ export async function crashDuringExpiry<Place>(
     },
     running: {
       "the service": () => history.read(discovery, registry),
-      "a backup": async () => history.restart(await backUp(place)),
+      "a backup": async () => history.restart(await backUp(location)),
     },
     crashed: {
       "a restart": async (copy) => history.restart(await store.open(copy)),
@@ -87,9 +90,9 @@ export async function crashDuringCopy<From, To>(
   const complete = history.model().at(-1) ?? [];
   let allowed: TargetState[] = [[]];
 
-  const readTarget = async (place: To): Promise<TargetState> => {
+  const readTarget = async (location: To): Promise<TargetState> => {
     try {
-      const registry = await to.open(place);
+      const registry = await to.open(location);
       if ((await registry.stats()).clusters > 0) return await history.restart(registry);
       await registry.close();
       return [];

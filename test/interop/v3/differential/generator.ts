@@ -211,7 +211,8 @@ export class Generator {
   }
 
   #wholeTxn(): Step {
-    [this.#inTxn, this.#mayKeep] = [true, this.#random.chance(0.5)];
+    this.#inTxn = true;
+    this.#mayKeep = this.#random.chance(0.5);
     const txn = this.#txn(2);
     this.#inTxn = false;
     this.#mayKeep = true;

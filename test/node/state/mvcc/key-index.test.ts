@@ -22,9 +22,10 @@ function put(index: KeyIndex, key: string, main: number): void {
 const historyOf = (index: KeyIndex, key: string): KeyHistory =>
   must(index.get(key), () => `there is no ${key}`);
 
-/** Compacts everything, some histories at a time. */
+/** Compacts the whole index, in slices of at most `most` histories. */
 function compactAll(index: KeyIndex, revision: number, most: number): number {
-  let [next, dropped]: [string | undefined, number] = ["", 0];
+  let next: string | undefined = "";
+  let dropped = 0;
   while (next !== undefined)
     next = index.compact(next, most, (history) => {
       const gone: number[][] = [];
