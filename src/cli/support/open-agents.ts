@@ -56,7 +56,7 @@ export interface Agents extends AgentAccess {
 const SERVICE_TIMEOUT_MS = 5000;
 const OPEN_TOKEN =
   "--discovery is an open token, whose members have no agents to ask; check them with `quorate doctor`, " +
-  "and after a lost quorum see `quorate docs cluster/lost-quorum without-a-join-url`";
+  "and after a lost quorum see `quorate docs cluster/force-new-cluster`";
 
 /**
  * Prepares the tokens and the client for the agents, without sending anything.

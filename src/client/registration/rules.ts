@@ -14,7 +14,7 @@ interface Registration {
 }
 
 export const ADOPT_ADVICE =
-  "an open token replaces no member, but the join URL from `quorate adopt --endpoints URL` does (see `quorate docs cluster/replace`)";
+  "an open token replaces no member, but the join URL from `quorate adopt --endpoints URL` does (see `quorate docs cluster/adopt`)";
 
 /** Other members have filled the cluster. */
 export class ClusterFullError extends RefusedError {

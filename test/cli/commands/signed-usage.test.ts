@@ -30,7 +30,7 @@ test.for([
   ["adopt --endpoints a:2379 --discovery OPEN_URL", 2, "leave it out to get a join URL"],
   ["adopt --endpoints a:2379 --discovery JOIN_URL --server http://b", 2, "change the server in --discovery"],
   ["recover", 2, "the join URL is missing"],
-  ["recover --discovery OPEN_URL", 2, "without-a-join-url"],
+  ["recover --discovery OPEN_URL", 2, "cluster/force-new-cluster"],
   ["leave --name a", 2, "the join URL is missing"],
   ["leave --discovery JOIN_URL", 2, "--name is missing"],
   ["leave --discovery OPEN_URL --name a", 2, "quorate adopt"],

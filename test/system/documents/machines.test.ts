@@ -1,4 +1,4 @@
-/** Follows "A production cluster" and "Replace the secret" on clean Debian machines with systemd and the .deb. */
+/** Follows "Run a production cluster" and "Replace the secret" on clean Debian machines with systemd and the .deb. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -37,7 +37,7 @@ interface UserData {
   readonly runcmd: readonly string[];
 }
 
-test("the guide's cluster heals, survives a new secret, and rejects outsiders", {
+test("the guide's cluster is restored, heals, survives a new secret, and rejects outsiders", {
   timeout: 900_000,
 }, async (context) => {
   const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
@@ -56,9 +56,10 @@ test("the guide's cluster heals, survives a new secret, and rejects outsiders", 
       .replace("YOUR_KEY_ID", s3.env.AWS_ACCESS_KEY_ID)
       .replace("YOUR_ACCESS_KEY", s3.env.AWS_SECRET_ACCESS_KEY);
   for (const host of [first, second, third]) await host.follow(fill(start));
-  await operator.follow(findSection(GUIDE, "Connect an application"));
   await first.follow(findSection(GUIDE, "Check the cluster"));
   expect(await s3.send("GET", "/backups")).toContain("<Key>production/cluster-");
+  await operator.follow(findSection(GUIDE, "Connect an application"));
+  await operator.follow(findSection(GUIDE, "Rehearse a restore"));
 
   await second.reboot();
   await second.type("systemctl is-active quorate-member etcd", "active\ninactive");

@@ -80,7 +80,7 @@ export interface TokenUse {
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
 
 const USE_JOIN =
-  "to replace a dead member, get a join URL with `quorate adopt` and start with `quorate join` (see `quorate docs cluster/replace`)";
+  "to replace a dead member, get a join URL with `quorate adopt` and start with `quorate join` (see `quorate docs cluster/adopt`)";
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
 /**
