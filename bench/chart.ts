@@ -10,7 +10,7 @@ const ROW_HEIGHT = 40;
 const AXIS = { center: 600, stepWidth: 32, ticks: [0.125, 0.25, 0.5, 1, 2, 4, 8] };
 const BAR_WIDTH_MAX = 3 * AXIS.stepWidth;
 
-const STYLE = `
+export const STYLE = `
 svg { --paper: #f9faf9; --ink: #172022; --soft: #566166; --line: #dde2e1; --ahead: #0d7068; --behind: #b4530a; }
 @media (prefers-color-scheme: dark) {
   svg { --paper: #101416; --ink: #e8ecea; --soft: #a0abb0; --line: #2b3438; --ahead: #62d0c3; --behind: #f0a35e; }

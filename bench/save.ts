@@ -3,6 +3,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { chartOf } from "./chart.ts";
 import type { Machine } from "./machine.ts";
+import { drawOverview } from "./overview.ts";
 import type { Report } from "./report.ts";
 
 /** The contents of a subject's JSON file. */
@@ -14,17 +15,63 @@ export interface Figures extends Report {
   readonly rounds: number;
 }
 
-/** The titles of the comparisons in the README's chart: the main jobs of the service and the node, won or lost. */
+const SPEED = ["faster", "slower"] as const;
+
+/** The README's chart shows the main jobs of the service and the node, won or lost. `title` names a saved comparison. */
 const OVERVIEW = [
-  "/new, 100 connections",
-  "DNS, SRV and A in equal parts, 1 cluster of three",
-  "DNS, SRV and A in equal parts, 300 clusters of three",
-  "v3 put of 256 B, 3 nodes, 1 client",
-  "v3 put of 256 B, 3 nodes, 1000 clients",
-  "v3 linearizable range, 3 nodes, 1000 clients",
-  "one new node, from its start to healthy",
-  "memory of one of three idle nodes",
-];
+  {
+    heading: "The discovery service",
+    rows: [
+      {
+        title: "whole bootstraps, 32 at once, --store sqlite",
+        label: "Cluster bootstraps",
+        detail: "32 at once",
+        rival: "discovery.etcd.io's server",
+        verdicts: SPEED,
+      },
+      {
+        title: "DNS, SRV and A in equal parts, 1 cluster of three",
+        label: "DNS queries",
+        detail: "for one cluster",
+        rival: "dnsmasq",
+        verdicts: SPEED,
+      },
+    ],
+  },
+  {
+    heading: "quorate node, in a cluster of three",
+    rows: [
+      {
+        title: "v3 linearizable range, 3 nodes, 1000 clients",
+        label: "Reads",
+        detail: "1,000 clients",
+        rival: "etcd",
+        verdicts: SPEED,
+      },
+      {
+        title: "v3 put of 256 B, 3 nodes, 1000 clients",
+        label: "Writes",
+        detail: "1,000 clients",
+        rival: "etcd",
+        verdicts: SPEED,
+      },
+      {
+        title: "v3 put of 256 B, 3 nodes, 1 client",
+        label: "Writes",
+        detail: "one client",
+        rival: "etcd",
+        verdicts: SPEED,
+      },
+      {
+        title: "memory of one of three idle nodes",
+        label: "Memory",
+        detail: "one idle member",
+        rival: "etcd",
+        verdicts: ["less memory", "more memory"],
+      },
+    ],
+  },
+] as const;
 
 /** Writes `bench-SUBJECT.json`, and `bench-SUBJECT.svg` if the subject has another server to compare with. */
 export function saveSubject(folder: string, subject: string, heading: string, figures: Figures): void {
@@ -41,13 +88,19 @@ export function saveOverview(folder: string): void {
     (file) => JSON.parse(readFileSync(join(folder, file), "utf8")) as Figures,
   );
   const all = subjects.flatMap((figures) => figures.comparisons.map((each) => ({ ...each, figures })));
-  const chosen = OVERVIEW.flatMap((title) => all.find((each) => each.title === title) ?? []);
-  const [first] = chosen;
-  if (first === undefined || chosen.length < OVERVIEW.length) return;
-  // A comparison lists its main rival first, and then baselines.
-  const pairs = chosen.map((each) => ({ ...each, lines: each.lines.slice(0, 2) }));
-  const chart = chartOf("quorate beside comparable programs", conditionsOf(first.figures), pairs);
-  writeFileSync(join(folder, "bench-overview.svg"), chart);
+  const sections = [];
+  let conditions = "";
+  for (const section of OVERVIEW) {
+    const rows = [];
+    for (const row of section.rows) {
+      const comparison = all.find(({ title }) => title === row.title);
+      if (comparison === undefined || comparison.lines.length < 2) return;
+      rows.push({ ...row, comparison });
+      conditions ||= conditionsOf(comparison.figures);
+    }
+    sections.push({ heading: section.heading, rows });
+  }
+  writeFileSync(join(folder, "bench-overview.svg"), drawOverview(sections, conditions));
 }
 
 function conditionsOf({ machine, pinned }: Figures): string {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { chartOf } from "#bench/chart.ts";
+import { drawOverview } from "#bench/overview.ts";
 import type { Better, Comparison } from "#bench/report.ts";
 import { sampleOf } from "#bench/rounds.ts";
 
@@ -30,4 +31,18 @@ test("a chart escapes its titles, and has no invalid number if both figures are 
   expect(svg).toContain("a &lt; b");
   expect(svg).toContain("R&amp;D");
   expect(svg).not.toContain("NaN");
+});
+
+test.for([
+  [90, 30, "3.0× more memory"],
+  [30, 90, "3.0× less memory"],
+] as const)("the overview describes a memory of %d against %d as %s", ([ours, peer, verdict]) => {
+  const row = {
+    label: "Memory",
+    detail: "idle",
+    rival: "etcd",
+    verdicts: ["less memory", "more memory"] as const,
+    comparison: comparison("memory", "less", ours, peer),
+  };
+  expect(drawOverview([{ heading: "The node", rows: [row] }], "today")).toContain(`>${verdict}<`);
 });
