@@ -15,6 +15,21 @@ function visibleText(markdown: string): string {
   return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
 }
 
+test("the README has at most 200 lines: move details into a page of the documentation", () => {
+  expect(read("README.md").trimEnd().split("\n").length).toBeLessThanOrEqual(200);
+});
+
+test("every test command on the page of claims selects a test file of its tier", () => {
+  const commands = [...read("docs/internals/claims.md").matchAll(/npm run test:(\w+) -- ([\w/-]+)/g)];
+  expect(commands.length).toBeGreaterThan(15);
+  const testFiles = tracked.filter((file) => file.endsWith(".test.ts"));
+  const empty = commands.filter(
+    ([, tier, filter = ""]) =>
+      !testFiles.some((file) => file.startsWith(`test/${tier}/`) && file.includes(filter)),
+  );
+  expect(empty.map(([command]) => command)).toEqual([]);
+});
+
 test("the index lists every page once", () => {
   const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
   expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());

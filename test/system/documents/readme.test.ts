@@ -1,20 +1,21 @@
 /**
  * Pastes the README's blocks in order into a fresh clone of the last commit, as a newcomer would. No command is retried,
- * so a block that does not wait for its members fails.
+ * so a block that does not wait for its members fails. A block that cannot run here says why after its language.
  */
 import { readFileSync, writeFileSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { delimiter, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
-import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
-import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
+import { both, findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Print } from "#test/support/lab/print.ts";
 import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
 import { Shell } from "#test/support/lab/shell.ts";
+import { typedIn } from "#test/support/lab/typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const README = readFileSync(join(ROOT, "README.md"), "utf8");
+const TUTORIAL = readFileSync(join(ROOT, "docs/discovery/tutorial.md"), "utf8");
 /** A block of commands, and the block of output that follows it. */
 const STEP = /^```sh\n([^]*?)^```\n(?:\n```text\n([^]*?)^```)?/gm;
 
@@ -24,17 +25,17 @@ const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
   .filter((folder) => !folder.includes("node_modules") && !folder.startsWith(ROOT));
 
 test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
-  const [lab, [{ etcd }]] = openLab(context, both(etcd34, both(findProgram("dig"), findProgram("script"))));
+  const [lab] = openLab(context, both(findProgram("dig"), findProgram("script")));
   const [start, ...steps] = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({
     commands,
     output,
   }));
   expect(start?.commands).toBe("npm start\n");
-  expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)/m).length - 2);
+  expect(steps).toHaveLength(README.split(/^```(?:sh|bash|console)(?! not typed: .)/m).length - 2);
 
   const clone = join(lab.dir, "quorate");
   await lab.ok("git", ["clone", "--quiet", ROOT, clone]);
-  const env = { PATH: [...NEWCOMERS_PATH, dirname(etcd)].join(delimiter), npm_config_prefer_offline: "true" };
+  const env = { PATH: NEWCOMERS_PATH.join(delimiter), npm_config_prefer_offline: "true" };
   const print = new Print();
   const expectOutput = (printed: string, shown: string, commands: string): void =>
     expect({ commands, output: print.matches(printed, shown) ? shown : printed }).toEqual({
@@ -46,29 +47,31 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
   const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
   const service = lab.start("npm start", "sh", ["-c", terminal], { env, patienceMs: LONG_PATIENCE_MS });
   await service.says(/curl '.*'/);
-  expectOutput(
-    stripVTControlCharacters(service.output).replaceAll("\r", ""),
-    `…${start?.output}`,
-    "npm start",
-  );
+  // The tutorial shows this output, but its own test runs the service without a terminal.
+  const [, banner = "missing"] = /^```text\n([^]*?)^```/m.exec(TUTORIAL) ?? [];
+  expectOutput(stripVTControlCharacters(service.output).replaceAll("\r", ""), `…${banner}`, "npm start");
 
-  const shell = new Shell(lab, HERE, { ...env, ...PATIENT_VARIABLES });
+  const shell = new Shell(lab, HERE, env);
   await shell.run(`cd '${clone}'`);
   for (const { commands, output } of steps)
     expectOutput(await shell.run(`{ ${commands}} < /dev/null || echo failed with $?`), output, commands);
   expect(await shell.run("git status --short")).toBe("");
 });
 
-test("the README's code is an excerpt of the example that it runs", () => {
+test("the README's code is an excerpt of an example that the tests run", () => {
   const example = readFileSync(join(ROOT, "examples/failover.test.ts"), "utf8");
   const [, code = "missing"] = /^```ts\n([^]*?)^```/m.exec(README) ?? [];
   expect(code.split("\n").filter((line) => !example.includes(line))).toEqual([]);
 });
 
 // Only an interactive zsh expands `!`, so a script that runs well can still fail when it is pasted.
-test("an interactive zsh accepts every block of the README", async (context) => {
+test("an interactive zsh accepts every command of the README and the tutorial", async (context) => {
   const [lab, zsh] = openLab(context, findProgram("zsh"));
-  const definitions = [...README.matchAll(STEP)].map(([, commands]) => `block() {\n${commands}}\n`);
+  const blocks = [
+    ...Array.from(README.matchAll(/^```sh.*\n([^]*?)^```/gm), ([, commands]) => commands),
+    ...typedIn(TUTORIAL).map(({ command }) => command),
+  ];
+  const definitions = blocks.map((commands) => `block() {\n${commands}\n}\n`);
   writeFileSync(join(lab.dir, "keys"), `${definitions.join("")}echo accepted\n`);
   expect(await lab.ok("sh", ["-c", `PS1= PS2= ${zsh} -fi +o prompt_sp +o prompt_cr < keys 2>&1`])).toBe(
     "accepted",
