@@ -35,7 +35,11 @@ export function helpBlocks(command: Manual, heading: string): string[] {
 function variablesBlock(commands: readonly Manual[]): string[] {
   return commands
     .flatMap(({ flags }) => Object.entries(flagsOf(flags)))
-    .flatMap(([name, flag]) => variablesOf(name, flag).map((variable) => `--${name} is ${variable}`))
+    .flatMap(([name, flag]) => variablesOf(name, flag).map((variable) => `${variable} for --${name}`))
     .slice(0, 1)
-    .map((example) => prose(`A flag overrides its environment variable: ${example}.`));
+    .map((example) =>
+      prose(
+        `You can also set a flag with an environment variable, such as ${example}. The flag takes precedence.`,
+      ),
+    );
 }

@@ -6,7 +6,7 @@ import { code, codeBlock, flagTable, prose, sentence, unindent } from "./markdow
 
 const GLOBAL_FLAGS_INTRODUCTION = `## Global flags
 
-Each global flag overrides an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`.`;
+You can also set a global flag with an environment variable, such as \`ETCDCTL_ENDPOINTS\` for \`--endpoints\`. The flag takes precedence.`;
 
 export async function ctlPage(): Promise<string[]> {
   return [

@@ -39,7 +39,7 @@ function flagRow([name, flag]: [string, Flag<unknown>]): string[] {
   const { short, placeholder, help, shown, fallback, hasNoVariable } = flag;
   const remarks = [
     ...(shown === "" || fallback === false ? [] : [`default ${code(shown)}`]),
-    ...(hasNoVariable ? ["has no variable"] : []),
+    ...(hasNoVariable ? ["no environment variable"] : []),
   ];
   return [
     code(`${short === undefined ? "" : `-${short}, `}--${name} ${placeholder}`.trimEnd()),

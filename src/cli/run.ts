@@ -35,7 +35,7 @@ export const COMMANDS: CommandLoaders = {
   },
   join: {
     group: "Run a cluster",
-    summary: "run etcd, and replace a dead member if this machine is new",
+    summary: "run etcd as a member of a secure, self-healing cluster",
     load: async () => (await import("./commands/join.ts")).join,
   },
   leave: {
@@ -70,7 +70,7 @@ export const COMMANDS: CommandLoaders = {
   },
   status: {
     group: "Use and repair a cluster",
-    summary: "ask every machine of a cluster how it is",
+    summary: "show the health of a cluster and each of its machines",
     load: async () => (await import("./commands/status.ts")).status,
   },
   doctor: {
@@ -80,7 +80,7 @@ export const COMMANDS: CommandLoaders = {
   },
   recover: {
     group: "Use and repair a cluster",
-    summary: "bring back a cluster that has lost its quorum or its machines",
+    summary: "recover a cluster that has lost its quorum or its machines",
     load: async () => (await import("./commands/recover.ts")).recover,
   },
   backup: {
@@ -90,7 +90,7 @@ export const COMMANDS: CommandLoaders = {
   },
   restore: {
     group: "Use and repair a cluster",
-    summary: "take a cluster back to a backup",
+    summary: "restore a cluster from a backup",
     load: async () => (await import("./commands/restore.ts")).restore,
   },
   token: {

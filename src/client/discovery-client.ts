@@ -138,7 +138,7 @@ export class DiscoveryClient {
   }
 
   /**
-   * Returns a token's size, members and refused registrations. Members choose their own names, so escape those before
+   * Returns a token's size, members and rejected registrations. Members choose their own names, so escape those before
    * you display them.
    */
   async status(url: string, options: CallOptions = {}): Promise<TokenStatus> {

@@ -8,15 +8,15 @@ import { SCHEMAS, type Schema } from "./schemas.ts";
 export function httpApiPage(): string[] {
   return [
     "# HTTP API",
-    "The service describes this API at `/openapi.json`, in OpenAPI 3.1. [Discovery protocol](protocol.md) explains the rules behind it.",
-    "Send a key as `Authorization: Bearer KEY`, or as the password of HTTP basic authentication. A URL-encoded body overrides the query.",
+    "This page lists every request that the discovery service accepts, for those who call it from a script or write their own client. The service serves the same description at `/openapi.json`, in OpenAPI 3.1. [Discovery protocol](protocol.md) explains the rules behind the requests.",
+    "If a request needs a key, send it as `Authorization: Bearer KEY`, or as the password of HTTP basic authentication. You can send parameters in the query or in a URL-encoded body. If a parameter is in both, the body wins.",
     PAGES_NOTE,
     ...Object.entries(OPERATIONS).flatMap(([tag, operations]) => [
       `## ${tag}`,
       ...operations.filter((operation) => !CUSTOM_TOKEN.includes(operation)).flatMap(operationBlocks),
     ]),
     "## Errors",
-    "Errors on a token's paths have [etcd's format](http-objects.md#error). All others are plain text, with the same statuses. 429 and most 503 responses have `Retry-After`.",
+    "Errors on a token's paths have [etcd's format](http-objects.md#error). Errors on other paths are plain text, and use the same statuses. Every 429 response, and most 503 responses, have a `Retry-After` header.",
     table(
       ["Status", "`errorCode`", "Cause"],
       Object.entries(CAUSES).map(([name, cause]) => {
@@ -55,11 +55,11 @@ function operationBlocks(operation: Operation): string[] {
     ...(description === undefined ? [] : [prose(description)]),
     ...(inputs.length === 0 ? [] : [table(["Parameter", "Type", "Description"], inputs)]),
     [
-      ...(key === undefined ? [] : [`Key: ${prose(KEYS[key])}`]),
+      ...(key === undefined ? [] : [`Authentication: ${prose(KEYS[key])}`]),
       ...(json === undefined ? [] : [`Body: ${typeOf(json)}`]),
       `Response ${statuses.join(" or ")}: ${bodies.join("; ")}`,
       ...Object.entries(resultHeaders ?? {}).map(
-        ([name, it]) => `${code(name)}: ${prose(it.description ?? "")}`,
+        ([name, it]) => `Response header ${code(name)}: ${prose(it.description ?? "")}`,
       ),
       ...(failures.length === 0 ? [] : [`[Errors](#errors): ${failures.join(", ")}`]),
     ]

@@ -40,14 +40,14 @@ export interface Operation {
 
 /** The routes that serve people and crawlers. Their content is not part of the API. */
 export const PAGES: Readonly<Record<string, string>> = {
-  "/": "home",
-  "/status": "status",
+  "/": "the home page",
+  "/status": "the status page",
   "/docs/*": "this documentation",
   "/admin/*": "the console",
   "/assets/*": "styles and scripts",
   "/robots.txt": "rules for crawlers",
-  "/.well-known/security.txt": "contact",
-  "/about": "doctor",
+  "/.well-known/security.txt": "the operator's contact address",
+  "/about": "details for quorate doctor",
 };
 
 /** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
@@ -58,13 +58,14 @@ export const CAUSES: Readonly<Record<V2RefusalName, string>> = {
   invalidForm: "malformed form",
   unauthorized: "missing or invalid key",
   readOnly: "the token or the service's settings do not allow this",
-  notStored: "the change could not be stored; etcd would hide the cause of a 5xx",
+  notStored:
+    "the change could not be stored; this is not a 5xx status, because etcd would then hide the cause",
   keyNotFound: "unknown, expired or deleted token; unknown member",
   needsHttps: "the request came to port 80 of a public service",
   methodNotAllowed: "unsupported method",
   conflict:
     "the domain is taken, a report is not newer than the last one, or a message has the wrong challenge",
-  deleted: "the token of an idempotency key has ended, or a signed token was deleted",
+  deleted: "the token of an idempotency key no longer exists, or a signed token was deleted",
   alreadyExists: "the member or custom token already exists",
   bodyTooLarge: "the body is too large",
   otherParameters: "the idempotency key was used with other parameters",
@@ -101,7 +102,9 @@ const variant = (description: string): Schema => ({ ...text(description), enum: 
 
 const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
 const OWNER_KEY = { [OWNER_KEY_HEADER]: text("key that deletes the token, with --require-owner-key") };
-const INDEX = { "X-Etcd-Index": integer("the token's index; wait from the next one") };
+const INDEX = {
+  "X-Etcd-Index": integer("the token's current index; to wait for changes, pass this plus 1 as waitIndex"),
+};
 export const CHALLENGE = {
   "X-Quorate-Challenge": text("with `signed`, the value for the next message's `to.challenge`"),
 };
@@ -119,7 +122,7 @@ const ADMIN_ERRORS = ["unauthorized", "readOnly", "tooManyRequests", "unavailabl
 
 const WAIT = {
   wait: boolean("waits for one registration; the body is empty after --wait-timeout"),
-  waitIndex: integer("index of the first wanted registration; the next one by default"),
+  waitIndex: integer("index to start waiting from; by default, only new registrations are returned"),
 };
 const REGISTRATION = {
   value: text("the member, as `NAME=PEER_URL[,NAME=PEER_URL…]`"),
@@ -145,7 +148,7 @@ const TOKEN: readonly Operation[] = [
     methods: ["GET"],
     path: "/{token}",
     summary: "Read a token",
-    description: `Lists the registrations. One of \`status\`, \`domain\`, \`signed\` and \`wait\` selects another response. \`Accept: ${STATUS_TYPE}\` equals \`status\`. Browsers get a page.`,
+    description: `Lists the token's registrations. To get another response, add one of the parameters \`status\`, \`domain\`, \`signed\` and \`wait\`. The header \`Accept: ${STATUS_TYPE}\` has the same effect as \`status\`, and a browser gets the token's web page.`,
     query: {
       status: variant("returns the progress, warnings and refusals"),
       domain: variant("returns the DNS domain; its errors are plain text"),
@@ -170,7 +173,7 @@ const TOKEN: readonly Operation[] = [
     path: "/{token}/{member}",
     summary: "Register a member",
     description:
-      "The parameters `ttl`, `prevValue`, `prevIndex`, `dir` and `refresh` of etcd's v2 API are refused.",
+      "The parameters `ttl`, `prevValue`, `prevIndex`, `dir` and `refresh` of etcd's v2 API are not supported, and cause an error.",
     query: REGISTRATION,
     form: REGISTRATION,
     headers: { "X-Quorate-Connection": text("a load balancer's name for the client's connection") },
@@ -227,7 +230,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       form: { ...NEW_PARAMETERS, key: text("the key for --new-key, instead of `Authorization`") },
       headers: {
         [IDEMPOTENCY_HEADER]: {
-          ...text("secret of 32 to 255 characters that returns the same token again"),
+          ...text("secret of 32 to 255 characters; repeating the request with it returns the same token"),
           pattern: IDEMPOTENCY_KEY.source.replace(/^\^(.*)\$$/, '^"?$1"?$'),
         },
       },
@@ -237,7 +240,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       resultHeaders: {
         ...OWNER_KEY,
         ...WARNING,
-        [REPLAYED_HEADER]: boolean("whether the idempotency key had a token already"),
+        [REPLAYED_HEADER]: boolean("true if an earlier request with this idempotency key created the token"),
       },
       errors: [
         ...FORM_ERRORS,
@@ -259,7 +262,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       summary: "Send a signed message",
       description: "Only a message that creates its token needs a key.",
       key: "newKey",
-      query: { signed: variant("selects this request") },
+      query: { signed: variant("marks the request as a signed message") },
       json: ref("Envelope"),
       result: json("SignedState"),
       resultHeaders: { ...INDEX, ...CHALLENGE },
@@ -272,7 +275,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/v2/keys/{path}/_config/size",
       summary: "Create a custom token",
       description:
-        "The status is 200 if the token exists with this size. Use `/v2/keys/{path}` like `/{token}` afterwards.",
+        "Creates a token with a name that you choose. If it already exists with this size, the status is 200 instead of 201. After that, `/v2/keys/{path}` accepts the same requests as `/{token}`.",
       key: "newKey",
       query: CUSTOM_SIZE,
       form: CUSTOM_SIZE,
@@ -333,7 +336,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       "Check that registrations can be stored",
       { [PLAIN]: text("`OK`") },
       {
-        resultHeaders: { "X-Quorate-Warning": text("the reason why new tokens are refused") },
+        resultHeaders: { "X-Quorate-Warning": text("the reason why new tokens are rejected") },
         errors: ["unavailable"],
       },
     ),
@@ -357,7 +360,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       },
     ),
     monitor("readVersion", "/version", "Read the version", json("Version")),
-    monitor("readOpenApi", "/openapi.json", "Read this description", {
+    monitor("readOpenApi", "/openapi.json", "Read the OpenAPI description", {
       [JSON_TYPE]: { type: "object", description: "an OpenAPI 3.1 document" },
     }),
   ],

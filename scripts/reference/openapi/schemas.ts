@@ -70,9 +70,9 @@ const SHARED = {
   size: integer("wanted number of voting members"),
   registered: integer("number of registrations, or of reported voting members"),
   created_at: time("time of creation"),
-  expires_at: optional(time("absent if the token never expires")),
+  expires_at: optional(time("time of expiry; absent if the token never expires")),
   health: optional({
-    ...text("absent until the cluster has reported, or announced a fault"),
+    ...text("the running cluster's health; absent until it has reported, or announced a fault"),
     enum: ["healthy", "degraded", "split", "silent"],
   }),
   checked_at: optional(time("time at which a member last checked the cluster")),
@@ -85,7 +85,7 @@ const STATUS: Fields<TokenStatus> = {
   members: list(ref("Member"), "the members of the last report, or else the registrations"),
   waiting: list(ref("WaitingMember"), "the members that wait for the missing ones"),
   warnings: texts("risky settings"),
-  refusals: list(ref("Refusal"), "the last ten refused registrations, oldest first"),
+  refusals: list(ref("Refusal"), "the last ten rejected registrations, oldest first"),
   initial_cluster: optional(text("value for etcd's --initial-cluster, once complete")),
   domain: optional(text("value for etcd's --discovery-srv")),
   client_port: integer("port in the client SRV records"),
@@ -95,11 +95,14 @@ const STATUS: Fields<TokenStatus> = {
   announcements: optional(
     list(ref("Announcement"), "machines that wait or are in trouble; absent for an open token"),
   ),
-  signed: optional({ ...ref("SignedStatus"), description: "absent for an open token" }),
+  signed: optional({
+    ...ref("SignedStatus"),
+    description: "details of a signed token; absent for an open token",
+  }),
 };
 
 const SUMMARY: Fields<TokenSummary> = {
-  hash: text("the token's name in the log"),
+  hash: text("hash of the token, which identifies it in the log"),
   token: text("the token itself"),
   ...SHARED,
   created_by: optional(text("name of the key that created the token")),
@@ -112,41 +115,41 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   Status: object<TokenStatus>(STATUS),
   Member: object<StatusMember>({
     id: text("etcd's member ID in hex"),
-    name: text("chosen by the member, so escape it"),
+    name: text("the member's name; untrusted, so escape it before you display it"),
     peer_urls: texts("URLs for other members"),
-    client_urls: optional(texts("only for a reported member")),
+    client_urls: optional(texts("URLs for clients; absent until the cluster has reported the member")),
     rank: integer("position in the list, from 0"),
     role: { ...text("a proxy registered after the cluster was full"), enum: ["member", "learner", "proxy"] },
-    registered_at: optional(time("absent for a reported member")),
+    registered_at: optional(time("time of the registration; absent for a reported member")),
     from: optional(text("address that the registration came from")),
     condition: optional({
-      ...text("at the last check; unknown while the cluster is silent"),
+      ...text("the member's state at the last check; unknown while the cluster is silent"),
       enum: ["leader", "follower", "learner", "no-leader", "unreachable", "unknown"],
     }),
     version: optional(text("etcd version")),
     db_bytes: optional(integer("size of its database")),
     alarms: optional(texts("the alarms that it has raised")),
-    certificate_expires_at: optional(time("end of its peer or server certificate, whichever is first")),
+    certificate_expires_at: optional(time("expiry of its peer or server certificate, whichever is earlier")),
   }),
   WaitingMember: object<TokenStatus["waiting"][number]>({
     name: text("the member's name"),
     since: time("time of its registration"),
   }),
   Refusal: object<StatusRefusal>({
-    time: time("time of the refusal"),
+    time: time("time of the rejection"),
     name: text("the member's name, or empty"),
     address: text("the client's address"),
     reason: text("the error that the client got"),
   }),
   Announcement: object<StatusAnnouncement>({
-    name: text("chosen by the machine, so escape it"),
+    name: text("the machine's name; untrusted, so escape it before you display it"),
     peer_urls: texts("the machine's addresses"),
     agent_port: optional(integer("port of the machine's agent")),
     kind: {
       ...text("what the machine announces"),
       enum: ANNOUNCEMENT_KINDS.filter((kind) => kind !== "resolved"),
     },
-    reason: text("written by the machine, so escape it"),
+    reason: text("the machine's explanation; untrusted, so escape it before you display it"),
     time: time("when the machine last repeated it"),
   }),
   SignedStatus: object<StatusSigned>({
@@ -170,7 +173,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   }),
   SignedState: object<SignedState>({
     descriptor: optional({ ...ref("Envelope"), description: "the token's settings" }),
-    registrations: list(ref("Envelope"), "in the order of their arrival"),
+    registrations: list(ref("Envelope"), "the founders' registrations, in the order of their arrival"),
     report: optional({ ...ref("Envelope"), description: "the last report" }),
     announcements: optional(list(ref("Envelope"), "one for each machine that waits or is in trouble")),
     reportDue: optional(boolean("asks for a report even if nothing has changed")),
@@ -181,7 +184,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     signature: { ...text("signature in hex"), pattern: "^[0-9a-f]{128}$" },
   }),
   TokenList: object<TokenList>({
-    tokens: list(ref("TokenSummary"), "may be empty before the end"),
+    tokens: list(ref("TokenSummary"), "one page of tokens; may be empty even if more pages follow"),
     next: optional(text("the `cursor` for the next request; absent at the end")),
   }),
   TokenSummary: object<TokenSummary>(SUMMARY),
@@ -193,7 +196,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   StorageUse: object<StorageUse>({
     limit_bytes: integer("the storage limit"),
     free_bytes: integer("room for new tokens, including the part that needs a key"),
-    networks: list(ref("NetworkUse"), "the largest comes first"),
+    networks: list(ref("NetworkUse"), "the networks that use the storage, largest first"),
   }),
   NetworkUse: object<NetworkUse>({
     network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
@@ -203,13 +206,16 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     ),
   }),
   PurgeResult: object<PurgeResult>({
-    networks: list(ref("PurgeCount"), "the matches of this request; may be empty before the end"),
+    networks: list(
+      ref("PurgeCount"),
+      "the matches of this request, by network; may be empty even if more pages follow",
+    ),
     next: optional(text("the `cursor` for the next request; absent at the end")),
   }),
   PurgeCount: object<PurgeCount>({
     network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
     tokens: integer("tokens that were deleted, or would be without `confirm`"),
-    tombstones: integer("the same for tombstones"),
+    tombstones: integer("tombstones that were deleted, or would be without `confirm`"),
     protected: integer("matches that are kept because they are protected"),
     bytes: integer("storage that the deletion frees"),
   }),

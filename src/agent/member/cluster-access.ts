@@ -15,7 +15,9 @@ export const ACCESS_FLAGS = {
   key: etcdctl(text("private key for --cert (PEM)", "", "FILE")),
   user: etcdctl(text("user with the root role, if authentication is enabled", "", "NAME[:PASSWORD]")),
   password: etcdctl(text("password for --user", "", "PASSWORD")),
-  "insecure-transport": etcdctl(boolean("send the password even to members that no CA bundle verifies")),
+  "insecure-transport": etcdctl(
+    boolean("send the password even if the members' identity cannot be verified with a CA"),
+  ),
   "insecure-skip-tls-verify": etcdctl(boolean("do not verify the certificates of client URLs")),
 };
 

@@ -44,10 +44,10 @@ export const JOIN_FLAGS = {
     ),
     "join-only": boolean("never found a cluster, only join a running one; needs a join URL"),
     rejoin: boolean(
-      "move damaged, foreign or removed members' data aside, and join as a new member; needs a join URL",
+      "if the data is damaged, or belongs to another cluster or a removed member, move it aside and join as a new member; needs a join URL",
     ),
     "allow-less-protection": boolean(
-      "join even with plain URLs or without client authentication where other members have more",
+      "join even if this member lacks the TLS or client authentication that the other members have",
     ),
     "agent-port": integer(
       "HTTPS port for the other agents and for `quorate status`; needs a join URL",
@@ -65,13 +65,13 @@ export const JOIN_FLAGS = {
       parse: (given: string) => (given === "" ? undefined : parseHostPort(given)),
     },
     watchdog: duration(
-      "kill a member that hangs for this long, and exit; 0s is off; if unset, systemd's WatchdogSec= applies",
+      "kill the member and exit if it hangs for this long; 0s disables the check. Without this flag, systemd's WatchdogSec= applies",
       "0s",
       0,
       WEEK_MS,
     ),
     "name-server": NAME_SERVER_FLAG,
-    "dry-run": boolean("print the decision and its reasons, and change nothing"),
+    "dry-run": boolean("print what a start would do and why, without changing anything"),
   },
   "This machine": {
     address: text(
@@ -83,14 +83,14 @@ export const JOIN_FLAGS = {
     // service's directory.
     name: withoutVariable(
       text(
-        "member's name, unless etcd has one, for example in ETCD_NAME; defaults to the host name",
+        "name of the member, unless an etcd setting such as ETCD_NAME gives one; defaults to the host name",
         "",
         "NAME",
       ),
     ),
     "data-dir": withoutVariable(
       text(
-        "data directory, unless etcd has one, for example in ETCD_DATA_DIR; defaults to NAME.etcd with --name, and otherwise to default.etcd",
+        "data directory, unless an etcd setting such as ETCD_DATA_DIR gives one; defaults to NAME.etcd with --name, and otherwise to default.etcd",
         "",
         "DIR",
       ),

@@ -35,16 +35,17 @@ Usage: quorate backup --now
        quorate backup --list
        quorate backup --from DIR|S3URL [FILE]
 
-With --now, the members take a backup that has every write up to now, one for each destination that
-they have in --backup-to. It fails unless at least one backup has been read back and listed.
-It waits for as long as the backups take. If you interrupt it, the backup in progress goes on.
+--now takes a backup that contains every write up to now, in each destination that the members have
+in --backup-to. The command waits until the backups are done, and fails unless at least one has been
+read back and verified. If you interrupt it, the backup in progress continues.
 
-With --list, it asks the cluster's machines for the backups that they have made with --backup-to.
+--list asks the cluster's machines which backups they have in their --backup-to.
 
-With --from, it reads that location itself, and contacts neither the cluster nor the service. With
-FILE, which must not exist, it decrypts the newest intact backup into an etcd snapshot.
+--from reads the backups in a directory or bucket directly, so it works without the cluster and the
+discovery service. On its own, it lists them. With FILE, which must not exist yet, it decrypts the
+newest intact backup into an etcd snapshot.
 
-To back up a discovery service, use \`quorate registry backup\`.
+To back up a discovery service instead of a cluster, use \`quorate registry backup\`.
 `;
 
 const HEADINGS = ["TIME", "SIZE", "GENERATION", "REVISION"];

@@ -13,13 +13,15 @@ const HELP = `quorate credentials: create a client certificate for an applicatio
 
 Usage: quorate credentials [--name NAME] --dir DIR [FLAGS]
 
-It writes ca.pem, cert.pem and key.pem, and prints the ETCDCTL_ variables with which a client connects.
-Run it again to renew the certificate. It never replaces files that it did not write.
+Writes ca.pem, cert.pem and key.pem to DIR, and prints the ETCDCTL_ variables that a client needs to
+connect. To renew the certificate, run the command again. It never replaces files that it did not
+write itself.
 
-The certificate allows everything in etcd until you enable users. After that, it logs in as the user NAME.
-Leave out --name if the application logs in with a password over HTTP and JSON, because etcd rejects a name there.
+The certificate allows everything in etcd until you enable users. From then on, it logs in as the
+user NAME. If the application logs in with a password through etcd's JSON gateway, leave out --name,
+because the gateway rejects certificates that have a name.
 
-Exit codes: 0 the files are written, 1 failed, 2 bad usage.
+Exit codes: 0 the files are written, 1 failure, 2 bad usage.
 `;
 
 const VALIDITY_MS_MAX = 3650 * 86_400_000;
@@ -32,7 +34,11 @@ export const credentials = defineCommand({
     Certificate: {
       dir: withoutVariable(text("directory for the three files; required", "", "DIR")),
       name: withoutVariable(
-        text("etcd user that the certificate logs in as; a renewal keeps it", "", "NAME"),
+        text(
+          "etcd user that the certificate logs in as; when renewing, defaults to the current one",
+          "",
+          "NAME",
+        ),
       ),
       validity: withoutVariable(
         duration("how long the certificate is valid", "365d", 60_000, VALIDITY_MS_MAX),
@@ -41,7 +47,7 @@ export const credentials = defineCommand({
     Output: {
       format: withoutVariable(
         choice(
-          "export for a shell, env for an environment file, or json",
+          "output format: export for a shell, env for an environment file, or json",
           ["export", "env", "json"],
           "export",
         ),

@@ -58,13 +58,14 @@ const HELP = `quorate discover: register a member, wait for its peers and print 
 
 Usage: quorate discover --discovery URL --name NAME --peer-urls URL[,URL] [FLAGS]
 
-Pass the output to etcd as environment variables, but only after a success. Without them, etcd starts a cluster of its own:
+Does discovery on etcd's behalf, for example because etcd 3.7 ignores ETCD_DISCOVERY. Pass the
+output to etcd as environment variables. Only start etcd if this command has succeeded, because
+without those variables, etcd starts a cluster of its own:
 
   quorate discover ... > etcd.env && env $(cat etcd.env) etcd --listen-peer-urls ... --listen-client-urls ...
 
-etcd 3.7 ignores ETCD_DISCOVERY and starts a cluster of its own. Use this command, or etcd's --discovery-token.
-
-For a signed token, use \`quorate join\` instead.
+With etcd 3.7, you can also use etcd's own --discovery-token. With a join URL, use \`quorate join\`
+instead.
 
 Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;

@@ -13,8 +13,10 @@ const HELP = `quorate docs: print a page of the documentation
 
 Usage: quorate docs [PAGE [SECTION]]
 
-Without PAGE, the command lists the pages. SECTION is a heading in lower case, with dashes for spaces.
-For a browser, the service has the same pages at \`/docs/\`, and a node at \`/ui/docs/\`.
+Without PAGE, the command lists all pages. To print only one section, give its heading as SECTION,
+in lower case and with dashes for spaces.
+
+To read the same pages in a browser, open \`/docs/\` on a discovery service, or \`/ui/docs/\` on a node.
 `;
 
 const CALLOUT_START = new RegExp(`^> ${CALLOUT_MARKER.source}`);

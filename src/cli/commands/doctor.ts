@@ -38,6 +38,7 @@ const HELP = `quorate doctor: diagnose a cluster that does not form or is unheal
 
 Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 
+Checks each TARGET, and tells you what is wrong and how to fix it. It changes nothing.
 A TARGET is one of:
 
   http://10.0.1.5:8087/d1f3…          a discovery URL
@@ -50,11 +51,14 @@ A TARGET is one of:
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-Without a target, doctor checks the join URL in QUORATE_JOIN_URL or /etc/quorate/member.env, or else this shell's
-ETCD_ variables, or else http://127.0.0.1:2379. It adds the discovery service that the package runs on this machine.
-With a join URL, certificates come from its secret unless flags name others. Without one, --cacert, --cert and --key
-are also the defaults for the service and the peers.
-It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
+Without a target, doctor checks the join URL in QUORATE_JOIN_URL or /etc/quorate/member.env. If
+there is none, it checks this shell's ETCD_ variables, or else http://127.0.0.1:2379. If the
+packaged discovery service runs on this machine, it checks that too.
+
+With a join URL, doctor derives its certificates from the secret, unless you name others with flags.
+Without a join URL, --cacert, --cert and --key are also the defaults for the service and the peers.
+
+Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
 
 export const doctor = defineCommand({

@@ -24,32 +24,35 @@ import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
 /** A separate exit code lets a service manager stop restarting the command. */
 const EXIT_REMOVED = 4;
 
-const HELP = `quorate join: run etcd, and replace a dead member if this machine is new
+const HELP = `quorate join: run etcd as a member of a secure, self-healing cluster
 
 Usage: quorate join [FLAGS]
        quorate join [FLAGS] -- etcd [ETCD FLAGS]
        quorate join [FLAGS] -- quorate node [ETCD FLAGS]
 
-With a join URL in QUORATE_JOIN_URL, no other setting is needed. The command runs the etcd on the PATH, and gives it
-a name, URLs, certificates for mutual TLS, and hourly compaction. etcd's own settings override each of these.
+Runs the etcd on the PATH as a member of the cluster whose join URL is in QUORATE_JOIN_URL. You need
+no other setting: the command gives etcd a name, URLs, certificates for mutual TLS, and hourly
+compaction, and etcd's own settings override each of these. To get a join URL, run
+\`quorate new --signed\`, or \`quorate adopt\` if the cluster is already running.
 
-Use the same command on every machine and for every start. With usable data, etcd starts.
-Without data, the machine helps to bootstrap the cluster, replaces a dead member, or fills a vacancy.
-Get the join URL from \`quorate new --signed\`, or from \`quorate adopt\` for a running cluster.
-The command keeps running as the member's agent and parent process, and passes signals on to it.
+Use the same command on every machine and at every start. If the machine has usable data, etcd
+starts with it. If it has none, the machine helps to bootstrap the cluster, replaces a dead member,
+or fills a vacancy. The command keeps running as the member's agent and parent process, and passes
+signals on to it.
 
-A member that returns at a new address updates its peer URL. If its data is damaged, foreign or a removed
-member's, it exits with an error. With --rejoin, it moves that data to DATA_DIR/aside-… and joins as a new member,
-but only while the cluster has a quorum without it, and never after \`quorate leave\`.
+If a member comes back at a new address, the agent updates its peer URL. If its data is damaged, or
+belongs to another cluster or to a removed member, the command exits with an error. With --rejoin,
+it moves that data to \`DATA_DIR/aside-…\` and joins as a new member instead. It only does so while
+the cluster has a quorum without this machine, and never after \`quorate leave\`.
 
-With an open token or etcd's --discovery-srv, it only bootstraps and restarts. It looks up SRV
-records itself, at --name-server if that is set.
+With an open token or etcd's --discovery-srv, the command only bootstraps and restarts the member.
+It looks up the SRV records itself, at --name-server if you set that flag.
 
-The flags for the member API use etcdctl's variables, such as ETCDCTL_USER.
-\`--log-format\` applies to quorate's own lines. etcd writes its log directly, as its own flags say.
+The flags under "Member API" use etcdctl's variables, such as ETCDCTL_USER. --log-format only
+applies to quorate's own log lines, because etcd writes its log directly.
 
-Exit codes: etcd's own once it runs. Before that: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full,
-${EXIT_REMOVED} the member has left or has been removed.
+Exit codes: once etcd runs, the command exits with etcd's code. Before that: 1 failure, 2 bad usage,
+${EXIT_FULL} the cluster is full, ${EXIT_REMOVED} the member has left or has been removed.
 `;
 
 /**

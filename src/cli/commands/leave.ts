@@ -18,17 +18,20 @@ const HELP = `quorate leave: remove a member before its machine stops
 
 Usage: quorate leave [--name NAME] [FLAGS]
 
-It moves the leadership away from the member, removes the member, and reports that to the token.
-The token keeps its size, so a waiting machine takes the place at once. The removed member exits, and does not join again.
+Moves the leadership away from the member, removes the member from the cluster, and reports that to
+the discovery service. The member then exits, and does not join again. The cluster's wanted size
+stays the same, so a waiting machine takes the member's place at once.
 
-To keep enough copies of the data, it waits while an earlier place is still open or another member is down. A dead member is
-removed without that wait. Even with --force, it refuses to remove a member without which the others would have no quorum.
+To keep enough copies of the data, the command waits while another member is down, or while an
+earlier vacancy has not been filled. It removes a dead member without waiting. Even with --force, it
+never removes a member that the others need for their quorum.
 
-Run it on any machine that reaches the members' client URLs. It is safe to repeat.
-Without --name, it removes this machine's own member, which needs root or the member's user.
-While the discovery service is down, run it as root on a member, or set --machine.
+You can run the command on any machine that reaches the members' client URLs, and it is safe to
+repeat. Without --name, it removes this machine's own member, so run it as root or as the member's
+user. If the discovery service is down, run it as root on a member, or set --machine.
 
-Exit codes: 0 the member has left, now or earlier, 1 refused, unknown name or not finished in time, 2 bad usage.
+Exit codes: 0 the member has left, now or earlier; 1 the removal was rejected or timed out, or the
+name is unknown; 2 bad usage.
 `;
 
 const OPEN_TOKEN =
@@ -45,7 +48,7 @@ export const leave = defineCommand({
         variablePrefix: "ETCD_",
       },
       force: withoutVariable(
-        boolean("leave even if an earlier place is still open or another member is down"),
+        boolean("leave even if another member is down or an earlier vacancy has not been filled"),
       ),
     },
     ...AGENT_FLAGS,
@@ -53,9 +56,9 @@ export const leave = defineCommand({
   },
   help: HELP,
   examples: [
-    "# Retire a machine\nquorate leave --name infra3",
+    "# Remove a machine for good\nquorate leave --name infra3",
     "# In a termination hook on the machine itself\nquorate leave --timeout 10m",
-    "# On a machine that stops in two minutes in any case\nquorate leave --timeout 80s || quorate leave --force --timeout 25s",
+    "# On a machine that will be shut down in two minutes regardless\nquorate leave --timeout 80s || quorate leave --force --timeout 25s",
   ],
   async run(values, _args, { given }) {
     // An empty --name may come from an unset variable in a script, so it must not default to this machine's member.

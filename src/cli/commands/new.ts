@@ -30,7 +30,11 @@ const FLAGS = {
     member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
     }),
-    "idempotency-key-file": text("file with a secret that makes each run print the same URL", "", "FILE"),
+    "idempotency-key-file": text(
+      "file with an idempotency key, a secret that makes repeated runs print the same URL",
+      "",
+      "FILE",
+    ),
     "owner-key-file": text(
       "new file for the owner key, if the service returns one; defaults to standard error",
       "",
@@ -44,8 +48,11 @@ const HELP = `quorate new: create a discovery token and print its URL
 
 Usage: quorate new [--signed] [--size N] [--server URL] [FLAGS]
 
-With \`--signed\`, it prints a join URL, \`quorate://SECRET@HOST\`, which gives full access to the cluster.
-Save it like a root password, because the service never learns the secret and cannot show it again.
+Prints a discovery URL, which you give to each member of a new cluster with --discovery.
+
+With --signed, it prints a join URL for \`quorate join\` instead, in the form \`quorate://SECRET@HOST\`.
+A join URL gives full access to the cluster. Save it like a root password, because the service never
+learns the secret and cannot show it to you again.
 `;
 
 export const newToken = defineCommand({

@@ -11,19 +11,22 @@ import { parseBackupTime } from "../support/parse-backup-time.ts";
 import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
 import { joinUrlIn } from "../support/signed-token-at.ts";
 
-const HELP = `quorate restore: take a cluster back to a backup
+const HELP = `quorate restore: restore a cluster from a backup
 
 Usage: quorate restore --time TIME|latest [--yes] [FLAGS]
 
-It works on a healthy cluster as well as on a broken one. It shows a plan, and waits for your consent. Then it stops the
-members, backs up their present state, and starts a new cluster from the newest backup up to TIME. Every later write is
-lost, but no data is deleted. \`quorate backup --from\` lists the backups. If you repeat a restore, give the time
-instead of "latest", because the newest backup is then the one of the state that you wanted to undo.
+Shows you a plan, and waits for you to confirm it. The command then stops the members, backs up
+their current state, and starts a new cluster from the newest backup that was taken at or before
+TIME. It works on a healthy cluster as well as on a broken one. The new cluster lacks every write
+since that backup, but the old data is moved aside, not deleted.
 
-With --from-cluster, it fills this cluster from the backups of another one. It only reads those backups, and never
-contacts that cluster or its discovery service.
+To see which backups exist, run \`quorate backup --list\`. If you repeat a restore, give a time
+instead of "latest", because the newest backup is then of the state that you wanted to undo.
 
-Exit codes: 0 the cluster accepts writes, 1 stopped or failed, 2 bad usage.
+With --from-cluster, the command fills this cluster from the backups of another one. It only reads
+those backups, and never contacts the other cluster or its discovery service.
+
+Exit codes: 0 the cluster accepts writes, 1 the restore stopped or failed, 2 bad usage.
 `;
 
 export const restore = defineCommand({
@@ -34,7 +37,7 @@ export const restore = defineCommand({
         destinationFlag("where the machines find the backups; defaults to their --backup-to"),
       ),
       "from-cluster": text("join URL of another cluster whose backups to restore", "", "JOIN_URL"),
-      "skip-backup": withoutVariable(boolean("do not back up the present state first")),
+      "skip-backup": withoutVariable(boolean("do not back up the current state first")),
     },
     ...RECOVERY_FLAGS,
   },

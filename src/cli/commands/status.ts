@@ -15,14 +15,16 @@ import { surveyAgents } from "../support/survey-agents.ts";
 
 const FLAGS = { ...AGENT_FLAGS, Output: { json: boolean("print the status as JSON") } };
 
-const HELP = `quorate status: ask every machine of a cluster how it is
+const HELP = `quorate status: show the health of a cluster and each of its machines
 
 Usage: quorate status [--json] [FLAGS]
 
-Prints one row for each machine, and then what is wrong and what to do about it. It changes nothing.
-The discovery service only says where the machines are, so the command needs a route to their agents (port 2384).
-LAG is the number of log entries by which a member is behind the leader.
-While you replace the secret, it also says which step is safe, and which machines remain.
+Prints one row for each machine, followed by any problems and what to do about them. LAG is the
+number of log entries by which a member is behind the leader. While you replace the secret, the
+command also says which step is safe, and which machines remain. It changes nothing.
+
+The command asks each machine's agent directly, so it needs a route to port 2384. It only uses the
+discovery service to find the machines.
 
 Exit codes: 0 the cluster is healthy, 1 it is degraded or cannot be reached, 2 bad usage.
 `;

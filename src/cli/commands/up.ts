@@ -72,7 +72,7 @@ const FLAGS = {
     dns: boolean("bootstrap with DNS SRV records instead of a discovery URL"),
     etcd: text("etcd binary to run instead of `quorate node`", "", "PROGRAM"),
     port: integer(
-      "first client port; the peer port is one higher, and each further member adds 10. Without this " +
+      "first client port; the peer port is one higher, and each additional member adds 10. Without this " +
         "flag, ports in use are skipped; 0 takes any free ports",
       2379,
       0,
@@ -92,7 +92,9 @@ const FLAGS = {
     restore: withoutVariable(
       text("start a temporary cluster from the newest backup up to this time", "", "TIME|latest"),
     ),
-    "backup-to": destinationFlag("where the backups are; it is only read"),
+    "backup-to": destinationFlag(
+      "directory or s3://BUCKET/PREFIX to read the backup from; nothing is written there",
+    ),
     ...JOIN_URL_FLAGS,
   },
   "For tests and scripts": {
@@ -133,14 +135,18 @@ Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
        quorate up --restore TIME|latest --backup-to DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
        quorate up --kill|--pause|--resume|--start|--destroy NAME
 
-Flags after -- are passed to every member. NAME is a member's name, or \`leader\`.
+Starts a discovery service and a cluster on this machine. Flags after -- are passed to every member.
+To cause a failure, run the third form in another terminal, where NAME is a member's name or
+\`leader\`.
 
-With --signed, one key destroys a machine, and you can watch its replacement join. The command of --exec
-then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and a certificate in etcdctl's variables.
+With --signed, the cluster heals itself: press a key to destroy a machine, and watch its replacement
+join. The command that you give to --exec then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and
+a certificate in etcdctl's variables.
 
-With --restore, the members start from a backup of a real cluster. Its join URL only decrypts the backup:
-neither that cluster nor its service is contacted. The command of --exec gets root's certificate in etcdctl's
-variables, and QUORATEUP_BACKUP_TIME, QUORATEUP_BACKUP_AGE (in seconds) and QUORATEUP_BACKUP_REVISION.
+With --restore, the members start from a backup of a real cluster. That cluster's join URL is only
+used to decrypt the backup, so neither the cluster nor its discovery service is contacted. The
+command that you give to --exec gets root's certificate in etcdctl's variables, along with
+QUORATEUP_BACKUP_TIME, QUORATEUP_BACKUP_AGE (in seconds) and QUORATEUP_BACKUP_REVISION.
 `;
 
 export const up = defineCommand({

@@ -26,7 +26,7 @@ export const PEER_TLS_FLAGS = {
 export const AGENT_FLAGS = {
   Cluster: {
     ...JOIN_URL_FLAGS,
-    machine: list("machines to start from, instead of asking the discovery service; may be repeated", {
+    machine: list("address of a machine to ask first, instead of the discovery service; may be repeated", {
       placeholder: "HOST[:PORT]",
       each: parseMachine,
     }),

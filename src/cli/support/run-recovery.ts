@@ -27,9 +27,13 @@ import { readAllHints } from "./survey-agents.ts";
 
 export const RECOVERY_FLAGS = {
   Plan: {
-    yes: withoutVariable(boolean("accept the plan and its loss without asking; does not imply --gone")),
+    yes: withoutVariable(
+      boolean("accept the plan, including any loss of data, without asking; does not imply --gone"),
+    ),
     gone: withoutVariable(
-      list("silent members that you know to be switched off or destroyed", { placeholder: "NAME" }),
+      list("members that do not respond, and that you know are switched off or destroyed", {
+        placeholder: "NAME",
+      }),
     ),
     wait: withoutVariable(
       duration("how long to wait for machines that have only just started", "10s", 1, 600_000),
@@ -38,7 +42,12 @@ export const RECOVERY_FLAGS = {
   ...AGENT_FLAGS,
   "If the service has lost the token": {
     size: withoutVariable(
-      integer("number of voting members; 0 keeps the size, and does not create the token", 0, 0, 255),
+      integer(
+        "number of voting members to create the token again with; 0 keeps the cluster's size, and creates no token",
+        0,
+        0,
+        255,
+      ),
     ),
     ...SETTING_FLAGS,
     "access-key-file": SERVICE_FLAGS.Service["access-key-file"],

@@ -22,7 +22,10 @@ export const SERVICE_FLAGS = {
   Service: {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
     // QUORATE_KEY_FILE names a server's private key, so the former name works only as a flag.
-    "access-key-file": withAlias("key-file", text("file with your key for the service", "", "FILE")),
+    "access-key-file": withAlias(
+      "key-file",
+      text("file with your creation key or admin key for the service", "", "FILE"),
+    ),
     timeout: duration("timeout for each request", "10s", 1, 3_600_000),
   },
   TLS: { ...TLS_FLAGS, "discovery-key": formerly("key", DISCOVERY_TLS_FLAGS["discovery-key"]) },

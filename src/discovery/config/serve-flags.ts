@@ -123,7 +123,7 @@ export const SERVE_FLAGS = {
   },
   Access: {
     "new-key": text(
-      "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without it, anybody may",
+      "keys that may create tokens, one NAME KEY per line; reloaded when it changes. Without this flag, anybody may create tokens",
       "",
       "FILE",
     ),
@@ -141,7 +141,7 @@ export const SERVE_FLAGS = {
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
-      "maximum MiB of tokens, of which one network gets about a tenth; 0 is half of the free disk or of etcd's quota, up to 4096",
+      "maximum size of the registry in MiB, of which one network may use about a tenth; 0 means half of the free disk space or of etcd's quota, up to 4096",
       0,
       0,
       1_000_000_000,
@@ -174,7 +174,7 @@ export const SERVE_FLAGS = {
       each: parseDomain,
     }),
     "dns-caa": list(
-      "CAs that may issue certificates for names in --dns-zone, such as letsencrypt.org, or none or any",
+      "CAs that may issue certificates for names in --dns-zone, such as letsencrypt.org; none forbids all, and any allows all",
       {
         fallback: ["any"],
         placeholder: "DOMAIN",

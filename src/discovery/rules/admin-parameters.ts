@@ -8,7 +8,7 @@ export const TOKEN_FILTERS = {
   "created-by": optional(text("only tokens created with the key of this name", "", "NAME")),
   domain: optional(text("only the token that owns this domain", "", "DOMAIN")),
   state: optional(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
-  refused: boolean("only tokens with a refused member that has not registered since"),
+  refused: boolean("only tokens that rejected a member, which has not registered since"),
   "older-than": optional(duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX)),
   "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
 };
@@ -17,7 +17,7 @@ export const TOKEN_FILTERS = {
 export const PURGE_FILTERS = {
   network: withoutVariable<readonly string[] | undefined>({
     ...text(
-      "only tokens without a key that these networks created or filled, separated by commas",
+      "only tokens that these networks (separated by commas) created or filled without a key",
       "",
       "NETWORKS",
     ),

@@ -16,7 +16,7 @@ import { formerFlags, withCurrentNames } from "./former-flags.ts";
 import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
 
 const FALLBACK_FLAG = goChoice(
-  "action to take if the cluster is already full; as 3.6 or later, the default is exit",
+  "action to take if the cluster is already full; the default is exit from --cluster-version 3.6 on",
   ["proxy", "exit"],
   "proxy",
 );
@@ -146,7 +146,11 @@ const GROUPS = {
       ),
     ),
     "strict-reconfig-check": boolean("reject membership changes that would lose quorum", true),
-    "max-learners": goInteger("learner limit from cluster version 3.6; same on all members", 1, "int"),
+    "max-learners": goInteger(
+      "maximum number of learners, from cluster version 3.6 on; must be the same on all members",
+      1,
+      "int",
+    ),
     "pre-vote": boolean("check that an election can be won before starting it", true),
     "auto-compaction-retention": text("history to keep, as hours, a duration or revisions; 0 keeps all", "0"),
     "auto-compaction-mode": withChoices(

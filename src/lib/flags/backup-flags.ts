@@ -21,7 +21,7 @@ export function destinationFlag(help: string): Flag<string> {
 
 export const BACKUP_FLAGS = {
   "backup-to": destinationFlag(
-    "directory or s3://BUCKET/PREFIX for encrypted backups, or none to stop them; needs a join URL",
+    "directory or s3://BUCKET/PREFIX for encrypted backups, or none to turn backups off; needs a join URL",
   ),
   "backup-interval": duration("time between backups", "1h", 1000, WEEK_MS),
   "backup-keep": retentionFlag("last=6,hourly=24,daily=14,weekly=9"),

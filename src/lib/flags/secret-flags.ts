@@ -23,7 +23,7 @@ export const SECRET_VARIABLES: ReadonlySet<string> = new Set([
 /** `findJoinUrl` reads the file that this flag names. */
 export const SECRET_FLAGS = {
   "secret-file": {
-    ...text(`file with the join URL, which can also be in ${JOIN_URL_VARIABLE}`, "", "FILE"),
+    ...text(`file that contains the join URL, as an alternative to ${JOIN_URL_VARIABLE}`, "", "FILE"),
     parse: rejectEmpty,
   },
 };

@@ -33,7 +33,10 @@ export const GLOBAL_FLAGS = {
     parse: rejectEmpty,
   }),
   ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
-  "insecure-discovery": boolean("accept endpoints without TLS from SRV records", true),
+  "insecure-discovery": boolean(
+    "accept endpoints without TLS from SRV records; set it to false if the cluster uses TLS",
+    true,
+  ),
   "write-out": withShort(
     "w",
     withChoices(FORMAT_NAMES, text("output format: simple, json, fields, table or protobuf", "simple")),

@@ -17,13 +17,13 @@ export const ADOPT_FLAGS = {
       variablePrefix: "ETCDCTL_",
     },
     ...CREDENTIAL_FLAGS,
-    user: { ...ACCESS_FLAGS.user, help: "any user, if authentication is enabled" },
+    user: { ...ACCESS_FLAGS.user, help: "user to log in as, if authentication is enabled; needs no role" },
   },
   "New token": SETTING_FLAGS,
   "Existing token": {
     discovery: { ...AGENT_FLAGS.Cluster.discovery, help: "join URL to keep, instead of creating one" },
     "secret-file": { ...AGENT_FLAGS.Cluster["secret-file"], help: "file with the join URL to keep" },
-    yes: withoutVariable(boolean("move the token away from the cluster that it follows now")),
+    yes: withoutVariable(boolean("move the token to this cluster even if it belongs to another one")),
   },
   "Replacing the secret": {
     finish: withoutVariable(boolean("delete the previous token, once no machine has its secret")),

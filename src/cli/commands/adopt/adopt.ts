@@ -27,15 +27,19 @@ Usage: quorate adopt [--endpoints URL[,URL]] [--server URL] [FLAGS]
        quorate adopt --finish [--delete-backups DIR|S3URL] [FLAGS]
        quorate adopt --endpoints URL[,URL] --discovery JOIN_URL [FLAGS]
 
-It prints a new join URL, with which \`quorate join\` replaces members. That URL cannot found a new cluster.
-The command only reads the member list, and changes nothing in the cluster.
+Gives a running cluster a join URL, so that \`quorate join\` can replace its members. The command only
+reads the member list, and changes nothing in the cluster. The join URL that it prints cannot found
+a second cluster.
 
-If the cluster's present join URL is in QUORATE_JOIN_URL, the command needs no flags. The new token is then at the same
-service, and has the same size and settings. This is how you begin to replace the secret, and \`--finish\` is how you end.
-See \`quorate docs cluster/replace-secret\`.
+To replace a cluster's secret, run the command without flags while the current join URL is in
+QUORATE_JOIN_URL. The new token is at the same service, and has the same size and settings. When
+every machine has moved to it, run \`quorate adopt --finish\`. For all the steps, see
+\`quorate docs cluster/replace-secret\`.
 
-With \`--discovery\` or \`--secret-file\`, it keeps that join URL and reports the members once. This restores a lost or deleted token.
-To move a token to another service, change the server in its join URL. In both cases, repeat the token's \`--label\` and \`--domain\`.
+To restore a token that was lost or deleted, pass its join URL with --discovery or --secret-file.
+The command then keeps that join URL, and reports the members once. To move a token to another
+service, do the same with the new service's host in the join URL. In both cases, repeat the token's
+--label and --domain.
 `;
 
 const OPEN_TOKEN =

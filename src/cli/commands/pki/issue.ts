@@ -98,7 +98,11 @@ function issueCommand({
           each: parseHost,
         }),
         "discovery-srv": withoutVariable({
-          ...text("domain of the cluster's SRV records; adds DOMAIN and *.DOMAIN to the hosts", "", "DOMAIN"),
+          ...text(
+            "domain of the cluster's SRV records; adds DOMAIN and a wildcard for the names directly below it to the hosts",
+            "",
+            "DOMAIN",
+          ),
           parse: parseDomain,
           isHidden: !needsHosts,
         }),

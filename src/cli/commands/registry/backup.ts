@@ -52,13 +52,17 @@ const HELP = `quorate registry backup: back up the registry, or fetch one of its
 Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
        quorate registry backup --from DIR|S3URL [FILE]
 
-It backs up the registry of the service that the package runs on this machine.
-For another service, give its --data-dir, and its --store flags if it has any. The service can keep running.
-The new backup replaces FILE. Keep it secret: it holds every token, and the admin key, ACME account key and
-certificate that --public keeps in the data directory.
-With --to, a secret of 64 hex digits in --secret-file encrypts the backup. A bucket requires one.
+Backs up the registry of the packaged service on this machine, which can keep running. To back up
+another service, give its --data-dir, and its --store flags if it has any.
 
-With --from, it lists the backups there. With FILE, which must not exist, it fetches the newest intact one.
+The backup replaces FILE. Keep it secret, because it holds every token, along with the admin key,
+ACME account key and certificate that --public keeps in the data directory.
+
+With --to, the backup goes to a directory or bucket instead. To encrypt it, put a secret of 64 hex
+digits in --secret-file. For a bucket, that secret is required.
+
+With --from, the command lists the backups in a directory or bucket. If you add FILE, which must not
+exist yet, it fetches the newest intact one.
 
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;

@@ -33,7 +33,7 @@ const FLAGS = {
       "",
       "DIR",
     ),
-    live: boolean("copy a source that is still in use, without its later changes"),
+    live: boolean("copy the source even though it is still in use; later changes are not copied"),
   },
   etcd: STORE_ACCESS_FLAGS,
 };

@@ -14,12 +14,15 @@ const HELP = `quorate token resize: grow or shrink a running cluster
 
 Usage: quorate token resize [JOIN_URL] SIZE [FLAGS]
 
-To grow, the command needs only the join URL. More machines can then join.
+To grow a cluster, the command only needs the join URL. It raises the token's size, so that more
+machines can join.
 
-To shrink, it also removes members one at a time, as \`quorate leave\` does: unhealthy ones first, and then the last names.
-It must reach their client URLs, and is safe to repeat. To choose the members yourself, first run \`quorate leave --force\` for each.
+To shrink a cluster, it also removes members one at a time, as \`quorate leave\` does, so it must be
+able to reach their client URLs. It removes unhealthy members first, and then those whose names sort
+last. To choose the members yourself, first run \`quorate leave --force\` for each. The command is
+safe to repeat.
 
-Exit codes: 0 the token has that size, 1 refused or not finished in time, 2 bad usage.
+Exit codes: 0 the token has that size, 1 the resize was rejected or timed out, 2 bad usage.
 `;
 
 export const resize = defineCommand({

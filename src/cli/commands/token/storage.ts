@@ -43,10 +43,15 @@ export const purge = defineCommand({
 
 Usage: quorate token purge [FLAGS]
 
-It only shows what it would delete, unless you add --yes. A token must match all filters.
-It keeps protected tokens unless you add --include-protected. A token is protected if it is new,
-is in the middle of a bootstrap, keeps reporting, owns a domain or was created with a key.
-A purge leaves no tombstone, so a running cluster creates its signed token again with its next report.
+Shows the tokens that match all of your filters, and deletes them if you add --yes. Tombstones,
+which are the records of deleted and expired tokens, are included.
+
+The command keeps protected tokens unless you add --include-protected. A token is protected if it is
+new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting, owns a domain, or
+was created with a key.
+
+A purge leaves no tombstone, so a running cluster creates its signed token again with its next
+report.
 `,
   examples: [
     "quorate token purge --network 203.0.113.0/24 --access-key-file admin.key",

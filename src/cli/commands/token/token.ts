@@ -22,9 +22,10 @@ const HELP = `quorate token: list, inspect, extend, resize and delete discovery 
 
 Usage: quorate token COMMAND [FLAGS]
 
-A join URL is enough for \`resize\` and \`delete\`. Otherwise, you need an admin key.
-On the server, run the command with sudo: it finds the installed service and its key.
-Elsewhere, set \`--server\`, and \`--access-key-file\` to a key from the service's \`--admin-key\` file.
+These commands need an admin key, except that a join URL is enough for \`resize\` and \`delete\`. On the
+server, run them with sudo, and they find the installed service and its admin key. From another
+machine, set --server, and set --access-key-file to a file with one of the service's admin keys.
+
 To create a token, use \`quorate new\`.
 `;
 
@@ -33,7 +34,7 @@ const list = defineCommand({
     Filters: { ...TOKEN_FILTERS, limit: integer("stop after this many tokens", 1000, 1, 100_000) },
     ...COMMON_FLAGS,
   },
-  ...manualOf("list", "list tokens, and why their clusters do not form", "--state waiting"),
+  ...manualOf("list", "list tokens and their problems", "--state waiting"),
   async run(values, _, { given }) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const ages = { olderThanMs: olderThan, newerThanMs: newerThan };
@@ -58,7 +59,7 @@ const list = defineCommand({
 
 const show = defineCommand({
   flags: { Token: JOIN_URL_FLAGS, ...COMMON_FLAGS },
-  ...manualOf("show", "show a token's members and refused registrations", '"$URL"'),
+  ...manualOf("show", "show a token's members and rejected registrations", '"$URL"'),
   argumentsMax: 1,
   async run(values, [name], { given }) {
     const details = await adminClient(values, given).show(name ?? findToken(values));
@@ -82,7 +83,9 @@ const remove = defineCommand({
   flags: {
     Token: {
       ...JOIN_URL_FLAGS,
-      yes: withoutVariable(boolean("delete a token that is not given as an argument")),
+      yes: withoutVariable(
+        boolean("delete the token of the join URL that was found, without naming it as an argument"),
+      ),
     },
     ...COMMON_FLAGS,
   },
@@ -92,8 +95,9 @@ Usage: quorate token delete JOIN_URL [FLAGS]
        quorate token delete HASH|TOKEN|URL [FLAGS]
        quorate token delete --yes [FLAGS]
 
-Without an argument, it finds the join URL as other commands do. That may be another cluster's than you think,
-so it only names the token unless you add --yes.
+Without an argument, the command looks for a join URL in the usual places, such as QUORATE_JOIN_URL.
+Because that may belong to a different cluster than you think, it only prints which token it would
+delete, unless you add --yes.
 `,
   examples: [
     'quorate token delete "$QUORATE_JOIN_URL"',
